@@ -18,7 +18,6 @@ const anyModule = '[^/]+/[^/]+'
 const entries = '^src/(?:[^/]+|cli/main)\\.ts$'
 const core = (names) => `^(?:node:)?${oneOf(names)}(?:/|$)`
 
-const legacyQueues = '^src/jobs/server/serving/legacy-api\\.ts$'
 const callsWithoutExecutor = '^src/core/rpc/calls\\.ts$'
 const browserFaces = `^src/${anyModule}/browser\\.ts$`
 /** The files that other modules may import. */
@@ -32,8 +31,6 @@ const faces = [
   '^src/node/host/systems/definitions\\.ts$',
   // Every node needs these, but not the rest of their modules.
   '^src/federation/(?:hubs/formulas/index|routing/statistics)\\.ts$',
-  // The rule `older-queue-api-for-applications-only` narrows this to one file.
-  legacyQueues,
   '^src/jobs/(?:storage|server)/for-(?:clients|workers)\\.ts$',
   callsWithoutExecutor,
   // A process loads only the database that it uses.
@@ -188,14 +185,6 @@ module.exports = {
         ],
       },
       to: { path: within(declared) },
-    },
-    {
-      name: 'older-queue-api-for-applications-only',
-      comment:
-        'These forms exist only for applications, as node.queues. Use QueueRegistry and Queue.enqueue.',
-      severity: 'error',
-      from: { path: '^src/', pathNot: ['^src/node/host/systems/node-queues\\.ts$', tests] },
-      to: { path: legacyQueues },
     },
     {
       name: 'known-modules-only',

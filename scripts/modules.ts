@@ -115,7 +115,7 @@ const jobs: Feature = {
         deployments: 'Decides which deployments of workers without a node count',
         service: 'The job service: every operation on messages, jobs and runs, without a fabric',
         remote: 'Queues on other nodes and in other clusters, and the merging of two queues',
-        serving: 'How a node reaches the queues and jobs of the fabric, and the older API',
+        serving: 'How a node reaches the queues and jobs of the fabric',
         functions: 'Offers the job service on the wire, and manages the queues of a cluster',
         actions: 'The actions of operators',
       },

@@ -24,7 +24,6 @@ await node.start()
 await node.declareQueue('bench', QUEUE_OPTIONS)
 const { queues } = node
 if (queues === undefined) throw new Error('the node has no queues')
-const { durable } = queues
 const queue = queues.get('bench')
 
 const db = new DatabaseSync(`${folder}/bare.sqlite`)
@@ -43,9 +42,9 @@ const operations = {
     let done = 0
     async function lane(): Promise<void> {
       while (performance.now() < startedMs + seconds * 1000) {
-        await durable.send('bench', 'bench', message)
+        await queues?.sendAnywhere('bench', message)
         for (const { message_id: id } of (await queue?.receive({ subscriberId: 'bench' })) ?? []) {
-          await durable.get('bench')?.acknowledge(id, 'bench')
+          await queue?.durably.acknowledge(id, 'bench')
           done++
         }
       }

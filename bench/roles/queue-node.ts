@@ -25,7 +25,7 @@ for (const each of inFlight) await node.declareQueue(queueFor(each), QUEUE_OPTIO
 const startMs = performance.now() - beganMs
 const { queues } = node
 if (queues === undefined) throw new Error('the node has no queues')
-const { durable } = queues
+const { sendAnywhere } = queues
 
 /** The number of messages that `fill` sends concurrently. */
 const LANES = 1_000
@@ -44,11 +44,9 @@ const operations = {
     let left = count
     async function lane(): Promise<void> {
       while (left-- > 0) {
-        const { error_message: problem, success } = await durable.send(
-          queueFor(each),
-          'bench',
-          message,
-        )
+        const { error_message: problem, success } = await sendAnywhere(queueFor(each), message, {
+          topic: 'bench',
+        })
         if (!success) throw new Error(problem ?? 'refused')
       }
     }

@@ -3,6 +3,7 @@ import { inspect } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { NodeQueues } from '../../src/node/app/index.ts'
 import { createFederation } from '../cluster/fabric/clusters.ts'
+import { addQueue } from '../support/add-queue.ts'
 
 async function twoClusters(securityPolicy: object) {
   const federation = await createFederation({
@@ -24,7 +25,7 @@ async function twoClusters(securityPolicy: object) {
   const { fabric } = federation
   fabric.register(1, 'bank.pay', () => 'paid')
   const queues = (index: number) => fabric.node(index).queues as NodeQueues
-  queues(1).create('payments')
+  await addQueue(fabric.node(1), 'payments')
   expect(
     await fabric.until(
       () => federation.routed() && queues(0).discover('payments').length === 1,

@@ -51,7 +51,7 @@ describe('migrating from BullMQ', () => {
   it('the sample prints the same output on both systems', () => expectSameOutput(project))
 
   it('the bridge moves waiting and delayed jobs once, and keeps those that a full queue rejects', async () => {
-    node.queues.create('mails', { maxSize: 1 })
+    await node.declareQueue('mails', { maxSize: 1 })
     await old.addBulk([1, 2].map((data) => ({ name: 'welcome', data })))
     await old.add('reminder', 3, { delay: 100 })
     const bridge = await startBridge(project)

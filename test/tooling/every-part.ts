@@ -101,7 +101,7 @@ await node.stop()
 const restarted = await createNode(settings)
 await restarted.start()
 const job = Promise.withResolvers<unknown>()
-const consumer = restarted.queues.consume('orders', ({ payload }) => job.resolve(payload))
+const consumer = restarted.consume('orders', ({ payload }) => job.resolve(payload))
 results.jobAfterRestart = await job.promise
 await consumer.stop()
 await restarted.stop()

@@ -44,14 +44,6 @@ describe('import rules', () => {
 
   it.each<{ mistake: string; rule: string; files: Record<string, string> }>([
     {
-      mistake: 'a use of the older forms of node.queues inside the node',
-      rule: 'older-queue-api-for-applications-only',
-      files: {
-        'src/jobs/server/serving/legacy-api.ts': 'export const send = 1\n',
-        'src/jobs/server/system.ts': "export { send } from './serving/legacy-api.ts'\n",
-      },
-    },
-    {
       mistake: 'an import of the executor by the job service',
       rule: 'jobs-need-no-fabric',
       files: {

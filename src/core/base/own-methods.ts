@@ -1,6 +1,6 @@
 /**
  * Copies the methods of an object to own properties that are bound to it. Applications can then
- * destructure them, as in `const { send } = node.queues.get('mails')`. Only objects that are handed
+ * destructure them, as in `const { send } = fabric.router`. Only objects that are handed
  * to applications need this.
  */
 export function withOwnMethods<T extends object>(object: T): T {

@@ -117,14 +117,6 @@ export interface ListedQueue {
  * @template Queues The payload type of each queue, by name.
  */
 export interface QueueManagement<Queues = Record<string, unknown>> {
-  /**
-   * Creates a queue on the node that receives the call, unless that node's cluster already has a
-   * queue of this name. Rejects with `OperationRefusedError` if the node has reached its limit of
-   * queues.
-   * @returns False if the queue already exists. It then keeps its options.
-   * @deprecated Use `declareQueue`, which also updates the options of an existing queue.
-   */
-  create(queue: keyof Queues & string, options?: QueueOptions): Promise<boolean>
   /** Changes the given options of an existing queue. Its messages and other options are kept. */
   update(queue: keyof Queues & string, options: QueueOptions): Promise<DeclaredQueue>
   /** Removes a queue with its messages, schedules and topic routes. */

@@ -37,13 +37,6 @@ describe('queue management', () => {
       [{ message: WIRE, attempts: 2, reason: 'r', detail: 'd', died_at: 6 }],
       [{ ...LISTED, reason: 'r', detail: 'd', diedAt: 6 }],
     ],
-    [
-      'queue_create',
-      (q) => q.create('q', { maxRetries: 2 }),
-      { config: { max_retries: 2 } },
-      { error_message: null },
-      true,
-    ],
     ['queue_delete', (q) => q.remove('q'), {}, { deleted: true }, true],
     ['queue_pause', (q) => q.pause('q'), {}, {}, undefined],
     ['queue_resume', (q) => q.resume('q'), {}, {}, undefined],
@@ -103,13 +96,6 @@ describe('queue management', () => {
     expect(await queues.list()).toEqual(
       [null, 't', 'p'].map((problem) => ({ name: 'q', clusterId: 'c', nodes: ['n'], problem })),
     )
-  })
-
-  it('tells an existing queue from one that could not be created', async () => {
-    const create = (error_message: string) =>
-      createQueueManagement(async () => ({ error_message })).create('q')
-    expect(await create('there is a queue of that name')).toBe(false)
-    await expect(create('too many')).rejects.toThrow('queue q was not created: too many')
   })
 
   it('refuses invalid arguments without asking the node', async () => {

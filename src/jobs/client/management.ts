@@ -6,8 +6,7 @@ import { defined, snakeCased } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import { stripScheduled } from '../../core/client/contract/scheduled-payload.ts'
-import { OperationRefusedError } from '../../core/client/errors.ts'
-import { copyValue, creationRefusalOf, InvalidOptionError } from '../../core/wire/browser.ts'
+import { copyValue, InvalidOptionError } from '../../core/wire/browser.ts'
 import type {
   ListedQueueMessage,
   QueueDeclared,
@@ -90,18 +89,8 @@ function inspection(ask: Ask): Pick<QueueManagement, 'deadLetters' | 'info' | 'l
 
 function control(
   ask: Ask,
-): Pick<
-  QueueManagement,
-  'create' | 'pause' | 'purge' | 'redrive' | 'remove' | 'resume' | 'update'
-> {
+): Pick<QueueManagement, 'pause' | 'purge' | 'redrive' | 'remove' | 'resume' | 'update'> {
   return {
-    async create(queue_name, options = {}) {
-      const answer = await ask('queue_create', { queue_name, config: snakeCased(options) })
-      if (creationRefusalOf(answer) !== 'too_many_queues') return answer.error_message === null
-      throw new OperationRefusedError(
-        `queue ${queue_name} was not created: ${answer.error_message}`,
-      )
-    },
     update: async (queue_name, options) =>
       declared(await ask('queue_update', { queue_name, config: configOf(options) })),
     remove: async (queue_name) => (await ask('queue_delete', { queue_name })).deleted,

@@ -25,8 +25,8 @@ export {
   mergedPages,
   unsuccessfulJobs,
 } from './jobs/job-inspection.ts'
+export type { QueuesObserver } from './registry/open-queues.ts'
 export type { QueuesSnapshot } from './registry/queue-registry.ts'
-export type { ScheduleInit } from './registry/schedules.ts'
 export type { ClusterSendInit } from './remote/cross-cluster/cluster-send-options.ts'
 export type { VoteDecider } from './remote/cross-cluster/cluster-votes.ts'
 export type { QueueFederationSnapshot, RemoteSendInit } from './remote/federation.ts'

@@ -9,7 +9,7 @@ import type { Caller } from '../../core/rpc/index.ts'
 import { PolledLevels } from '../../core/telemetry/index.ts'
 import type { ResourceReading } from '../../core/wire/index.ts'
 import type { PostgresQueueStorage, QueueStorage } from '../storage/index.ts'
-import type { QueueConfig, QueueSendResult } from '../wire/index.ts'
+import type { QueueSendResult } from '../wire/index.ts'
 import { BlockedRuns } from './diagnosis/blocked-runs.ts'
 import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
 import { encryptionFactsOf } from './diagnosis/encryption-doctor.ts'
@@ -30,7 +30,6 @@ import type { Queue } from './front/queue.ts'
 import type { QueueObserver } from './front/queue-state.ts'
 import { queueStorageOf } from './front/queue-storage.ts'
 import type { ClusterDeclaration } from './functions/declarations/cluster-declaration.ts'
-import { CreationWarnings } from './functions/declarations/creation-warnings.ts'
 import { queueFunctions } from './functions/queue-functions.ts'
 import type { NodeJobs } from './jobs/node-jobs.ts'
 import { StoredWaits } from './jobs/stored-waits.ts'
@@ -71,7 +70,6 @@ export class ServedQueues implements QueueApi {
   readonly #dispatcher: EventDispatcher
   readonly #blockedRuns: BlockedRuns
   readonly #stuckLines: StuckLines
-  readonly #warnings: CreationWarnings
   /** Set by `join`. */
   #joined: JoinedQueues | undefined
   /** Set by `join`, unless the queues are in PostgreSQL. */
@@ -100,7 +98,6 @@ export class ServedQueues implements QueueApi {
     this.claims = claims
     this.#blockedRuns = new BlockedRuns(env.clock)
     this.#stuckLines = new StuckLines(host)
-    this.#warnings = new CreationWarnings(env.log.scope('queue.manager'))
     this.meter =
       events &&
       work &&
@@ -178,12 +175,6 @@ export class ServedQueues implements QueueApi {
     return measuredSend(meters, this.#host.env.clock, about, send)
   }
 
-  noteCreation(name: string, given: Partial<QueueConfig> | undefined, isNew: boolean): void {
-    if (isNew) this.claims?.noteMade(name)
-    else this.#warnings.notCreated(this.get(name), given)
-    this.#warnings.created(name)
-  }
-
   /** Returns the node's storage if its queues survive a restart. */
   storage(): QueueStorage | undefined {
     const storage = queueStorageOf(this.#host)
@@ -197,11 +188,6 @@ export class ServedQueues implements QueueApi {
     this.anywhere.connect(joined)
     offers.connect(joined.fabric.announcer)
     this.merging = this.#createMerging(joined)
-    this.#warnings.watch(
-      joined.fabric,
-      this.#host.settings.clusterId,
-      (name) => claims?.isApart(name) === true,
-    )
     this.registry.observe({
       created: (queue) => offers.created(queue),
       updated: (queue) => offers.announce(queue),
@@ -279,7 +265,6 @@ export class ServedQueues implements QueueApi {
     this.service.close()
     this.#watch?.stop()
     this.merging?.close()
-    this.#warnings.close()
   }
 
   facts(): Readonly<Record<string, unknown>> {

@@ -2,6 +2,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { NodeQueues } from '../../../src/node/app/index.ts'
 import { createTestFabric, type TestFabric } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 const LIMIT_BYTES = 200_000
 const LARGE = 'x'.repeat(300_000)
@@ -84,7 +85,7 @@ describe.each(CASES)('with a low limit on node $strict, and dials to the $dialed
 
   it('a large send to a queue fails at once, and names that node', async () => {
     const fabric = await lineWith(strict, dialed)
-    queuesOf(fabric, 2).create('mails')
+    await addQueue(fabric.node(2), 'mails')
     await fabric.advance(5_000)
     const startedMs = fabric.nowMs
     const send = (text: string) => fabric.settle(queuesOf(fabric, 0).sendAnywhere('mails', text))

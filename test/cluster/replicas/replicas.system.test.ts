@@ -228,9 +228,10 @@ describe.runIf(isPostgresNeeded).concurrent('replicas', { timeout: 180_000 }, ()
   })
 
   it('keep the due time of a schedule that each of them declares again', async (test) => {
-    const { queues } = (await start(test)).anywhere
+    const node = await start(test)
+    const { queues } = node.anywhere
     const yearly = { cron: '0 0 1 1 *', payload: null }
-    await queues.create('reports')
+    await node.declareQueue('reports')
     const { dueAt } = await queues.schedule('reports', 'yearly', yearly)
     await admin.query("UPDATE mpreg.schedule SET due = due - 1000 WHERE name = 'yearly'")
     test.expect(await queues.schedule('reports', 'yearly', yearly)).toEqual({ dueAt: dueAt - 1 })

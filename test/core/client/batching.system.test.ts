@@ -76,7 +76,7 @@ afterAll(async () => {
 async function newRun(): Promise<string> {
   const name = `run${++runs}`
   noted.set(name, [])
-  await reader.queues.create(name, { maxSize: QUEUE_SIZE })
+  await reader.declareQueue(name, { maxSize: QUEUE_SIZE })
   await nodes.near.queues?.isKnown(name, 60_000)
   return name
 }

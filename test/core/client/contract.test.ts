@@ -17,6 +17,7 @@ import {
   type StandardSchema,
 } from '../../../src/index.ts'
 import { createSocketFabric, createTestFabric } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 interface Order {
   readonly items: { readonly count: number }[]
@@ -71,9 +72,9 @@ describe.each(Object.entries(ORDERS))('a contract written with %s', (_, schema) 
   it('dead-letters an invalid message immediately, and retries other failures', async () => {
     using fabric = await createTestFabric({ nodes: 1, seed: 1, settings, contract })
     const node = fabric.node(0)
-    node.queues.create('invoices', { maxRetries: 1 })
+    await addQueue(node, 'invoices', { maxRetries: 1 })
     // The messages are sent by an application that does not use the contract.
-    for (const payload of [BAD, GOOD]) node.queues.send('invoices', 'invoices', payload)
+    for (const payload of [BAD, GOOD]) await node.queues.sendAnywhere('invoices', payload)
     node.consume('invoices', () => node.call('count', BAD), { onError: () => {} })
     node.register('count', () => 0)
     await fabric.advance(1_000)
@@ -104,7 +105,7 @@ describe('a contract', () => {
     const [event, batch] = [Promise.withResolvers(), Promise.withResolvers()]
     await cluster.subscribe('numbers', ({ payload }) => event.resolve(payload))
     await cluster.publish('numbers', 2)
-    await cluster.queues.create('numbers')
+    await cluster.declareQueue('numbers')
     await cluster.send('numbers', 3)
     node.consumeBatch('numbers', ([first]) => batch.resolve(first?.payload), { size: 1 })
     expect([await event.promise, await batch.promise]).toEqual([4, 6])
@@ -150,7 +151,7 @@ describe('a contract', () => {
     for (const payload of ['one', 2]) fabric.node(0).publish('numbers', payload)
     expect(await first.promise).toBe(2)
 
-    await client.queues.create('sums')
+    await client.declareQueue('sums')
     client.consume('sums', ({ payload }) => payload + 1)
     const job = await fabric.node(0).submit('sums', 'one')
     await expect(job.result()).rejects.toThrow('invalid message of sums: payload: ')

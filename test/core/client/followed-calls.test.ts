@@ -12,6 +12,7 @@ import {
   WaitForTimeoutError,
 } from '../../../src/index.ts'
 import { freePorts } from '../../../src/tools/testing/free-ports.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 const QUIET = {
   port: 0,
@@ -69,7 +70,7 @@ beforeAll(async () => {
   )
   far.register('add', (a: number, b: number) => a + b)
   await far.start()
-  far.queues?.create('jobs', { max_retries: 3 })
+  await addQueue(far, 'jobs', { max_retries: 3 })
   const near = await start({ name: 'near', peers: [far.url] })
   await near.start()
   for (const { url } of [far, near]) clients.push(await connect(url))

@@ -15,6 +15,7 @@ import {
   EncodingError,
 } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { collect } from '../../support/collect.ts'
 
 const VALUE = {
@@ -119,7 +120,7 @@ describe('a contract with rich values', () => {
     const { fabric } = made
     const handled: unknown[] = []
     const client = await fabric.client(0)
-    await fabric.settle(client.queues.create('values'))
+    await fabric.settle(client.declareQueue('values'))
     fabric.node(1).consume('values', ({ payload }) => {
       handled.push(payload)
       return payload
@@ -225,7 +226,7 @@ describe('without rich values', () => {
     const node = fabric.node(0)
     node.register('take', (_: unknown) => 1)
     node.register('give', async () => new Set())
-    node.queues.create('mails')
+    await addQueue(node, 'mails')
     node.consume('mails', ({ payload }) => (payload === 1 ? new Map() : undefined))
     const warnings = () =>
       fabric

@@ -6,6 +6,7 @@ import { z } from 'zod'
 import { strip } from '../../../src/core/client/contract/strip.ts'
 import { defineContract, type StandardSchema } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 const USER = { id: 7, name: 'eva' }
 const ROW = { ...USER, hash: 'secret' }
@@ -32,7 +33,7 @@ describe.each(Object.entries(USERS))('a contract of %s', (_, schema) => {
       yield { step: 1 }
       yield ROW
     })
-    node.queues?.create('jobs')
+    await addQueue(node, 'jobs')
     await fabric.until(() => fabric.converged(), 10_000)
     const client = (await fabric.client(0)).untyped
     expect(await fabric.settle(client.call('user'))).toEqual(USER)
@@ -44,7 +45,7 @@ describe.each(Object.entries(USERS))('a contract of %s', (_, schema) => {
     expect(parts).toEqual([{ step: 1 }, USER])
 
     // A subscriber with the contract would hide the field, so a queue without a schema listens.
-    await fabric.settle(client.queues.create('heard'))
+    await fabric.settle(client.declareQueue('heard'))
     await fabric.settle(client.queues.routeTopic('changed', 'heard'))
     await fabric.advance(5_000)
     node.publish('changed', ROW)

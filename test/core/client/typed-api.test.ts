@@ -18,6 +18,7 @@ import {
   type TypedNode,
 } from '../../../src/index.ts'
 import { createSocketFabric, createTestFabric, type TestFabric } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 interface Order {
   readonly id: number
@@ -47,8 +48,8 @@ describe('an interface of functions, topics and queues', () => {
     const node = fabric.node(0)
     const client = await fabric.client(0)
     node.register('prices.quote', (item, count = 1) => item.length * count)
-    node.queues.create('invoices', { maxRetries: 2 })
-    node.queues.consume('invoices', ({ payload }) => {
+    await addQueue(node, 'invoices', { maxRetries: 2 })
+    node.consume('invoices', ({ payload }) => {
       node.publish('orders.created', payload)
       return { number: payload.id }
     })
@@ -149,14 +150,14 @@ describe('an interface of functions, topics and queues', () => {
       expectTypeOf(await client.call('add', 1)).toEqualTypeOf<number>()
       node.publish('clock.tick', '2026-01-01T00:00:00Z')
       await client.subscribe('#', ({ payload }) => payload.getTime())
-      node.queues.consume('mails', ({ payload }) => payload.to.length)
+      node.consume('mails', ({ payload }) => payload.to.length)
       client.consume('sums', async ({ payload }) => payload.toFixed(0))
       expectTypeOf(await (await node.submit('sums', 1)).result()).toEqualTypeOf<string>()
       await createSocketFabric({
         nodes: 1,
         contract,
         settings: { enableDefaultQueue: true },
-        prepare: (each) => each.queues.consume('sums', ({ payload }) => payload.toFixed(0)),
+        prepare: (each) => each.consume('sums', ({ payload }) => payload.toFixed(0)),
       })
       // @ts-expect-error a is needed
       await client.call('add')
@@ -177,7 +178,7 @@ describe('the nodes of a test fabric', () => {
         nodes: 1,
         settings: (index) => ({ name: `n${index}`, enableDefaultCache: true, cacheCapacityMb: 8 }),
       })
-      fabric.node(0).queues.create('mails')
+      await addQueue(fabric.node(0), 'mails')
       await sockets.node(0).cache.invalidate('tag=a')
       // @ts-expect-error the cache is off
       await fabric.node(0).cache.invalidate('tag=a')

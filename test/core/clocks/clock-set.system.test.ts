@@ -7,6 +7,7 @@ import type { Client } from '../../../src/client-node.ts'
 import type { Node } from '../../../src/index.ts'
 import { createTestFabric, type TestFabric } from '../../../src/testing.ts'
 import { SimulatedGroup } from '../../coordination/simulated-group.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 const HOUR = 3_600
 const SIZES: readonly (readonly [string, number])[] = [
@@ -48,29 +49,24 @@ describe('a node whose clock is changed', () => {
     const note = (what: string) => {
       came[what] = [...(came[what] ?? []), Math.round((nowMs() - startMs) / 1000)]
     }
-    const consume = (name: string, config: object, deliver = () => note(name)) => {
-      queues.create(name, config)
+    const consume = async (name: string, config: object, deliver = () => note(name)) => {
+      await addQueue(node, name, config)
       return queues
         .get(name)
         ?.subscribe({ subscriberId: 's', topicPattern: '#', autoAcknowledge: false, deliver })
     }
 
-    consume('delayed', {})
-    queues.send('delayed', 't', 1, 'at_least_once', { delay_seconds: 30 })
-    consume('not acknowledged', { default_acknowledgment_timeout_seconds: 20, max_retries: 1 })
-    queues.send('not acknowledged', 't', 1)
-    queues.create('expires', { message_ttl_seconds: 40 })
-    queues.send('expires', 't', 1)
-    consume('every minute', {})
-    queues.schedule('every minute', {
-      name: 'tick',
-      cron: '* * * * *',
-      time_zone: 'UTC',
-      topic: 't',
-      payload: '1',
-      delivery_guarantee: 'at_least_once',
-      options: {},
+    await consume('delayed', {})
+    await queues.sendAnywhere('delayed', 1, { topic: 't', options: { delay_seconds: 30 } })
+    await consume('not acknowledged', {
+      default_acknowledgment_timeout_seconds: 20,
+      max_retries: 1,
     })
+    await queues.sendAnywhere('not acknowledged', 1, { topic: 't' })
+    await addQueue(node, 'expires', { message_ttl_seconds: 40 })
+    await queues.sendAnywhere('expires', 1, { topic: 't' })
+    await consume('every minute', {})
+    await fabric.settle(queues.schedule('every minute', 'tick', { cron: '* * * * *', payload: 1 }))
     await fabric.settle(client.publish('news.today', title))
     const caches = [client.cache, (await fabric.client(1)).cache]
     const read = (key: string) =>
@@ -114,7 +110,7 @@ describe('a node whose clock is changed', () => {
       ++jumps,
     )
     for (const name of ['delayed', 'not acknowledged', 'expires', 'every minute'])
-      queues.remove(name)
+      await fabric.settle(node.anywhere.queues.remove(name))
   })
 })
 

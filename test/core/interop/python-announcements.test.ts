@@ -1,6 +1,7 @@
 /** What a node makes of catalog entries that reach it through a Python node. */
 import { expect, it, onTestFinished } from 'vitest'
 import { createNode } from '../../../src/node/app/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { startBesidePeer } from './beside-peer.ts'
 import { type Json, ScriptedPeer } from './scripted-peer.ts'
 
@@ -57,7 +58,7 @@ it.each(['for the cluster', 'on one node'])(
   async (made) => {
     const settings = { clusterId: 'p2p', enableDefaultQueue: true, gossipInterval: 0.5 }
     const { env, network, node: keeper, peer } = await startBesidePeer(settings)
-    if (made === 'on one node') keeper.queues?.create('bills')
+    if (made === 'on one node') await addQueue(keeper, 'bills')
     else await Promise.all([keeper.call('queue_create', 'bills'), env.advance(1_000)])
     const sender = await createNode(
       {

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { encodeJson, RawJson } from '../../../src/core/wire/index.ts'
 import type { NodeQueues } from '../../../src/node/app/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { PEER_PORT, startBesidePeer } from './beside-peer.ts'
 import type { Json } from './scripted-peer.ts'
 
@@ -184,8 +185,8 @@ describe('a peer that runs another implementation', () => {
   })
 
   it('has its request enqueued once even if it contains nulls, and acknowledged each time it is sent', async () => {
-    const { env, heard, queues, say } = await setUp()
-    queues.create('bills')
+    const { env, heard, node, queues, say } = await setUp()
+    await addQueue(node, 'bills')
     for (let i = 0; i < 2; i++) {
       say('mpreg.queue.bills', '0b6e', vector('received-request.json'))
       await env.advance(100)
@@ -219,7 +220,7 @@ describe('a peer that runs another implementation', () => {
   })
 
   it('can be subscribed to and can subscribe, and each subscription ends on request', async () => {
-    const { announce, env, heard, queues, say } = await setUp()
+    const { announce, env, heard, node, queues, say } = await setUp()
     await announce('invoices')
     const end = queues.subscribeAnywhere({
       subscriberId: 'watcher',
@@ -237,10 +238,10 @@ describe('a peer that runs another implementation', () => {
       vector('sent-subscribe.txt').replace('queue_subscribe', 'queue_unsubscribe'),
     )
 
-    queues.create('bills')
+    await addQueue(node, 'bills')
     say('mpreg.queue.subscription', 's-1', vector('received-subscribe.json'))
     await env.advance(100)
-    queues.send('bills', 'bill.new', new RawJson('{"x":1.0}'))
+    await queues.sendAnywhere('bills', new RawJson('{"x":1.0}'), { topic: 'bill.new' })
     await env.advance(100)
     const delivery = heard().at(-1)
     if (delivery === undefined) throw new Error('nothing was delivered')
@@ -257,7 +258,7 @@ describe('a peer that runs another implementation', () => {
       vector('received-subscribe.json').replace('queue_subscribe', 'queue_unsubscribe'),
     )
     await env.advance(100)
-    queues.send('bills', 'bill.new', 2)
+    await queues.sendAnywhere('bills', 2, { topic: 'bill.new' })
     await env.advance(100)
     expect(heard().at(-1)).toEqual(delivery)
     expect(queues.get('bills')?.statistics().current_queue_size).toBe(1)

@@ -4,6 +4,7 @@
  */
 import { describe, expect, it } from 'vitest'
 import { encodeJson } from '../../../src/core/wire/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { PEER_PORT, startBesidePeer } from './beside-peer.ts'
 import { kindOf, problemsOf } from './reference-shape.ts'
 import type { Heard, Json, ScriptedPeer } from './scripted-peer.ts'
@@ -218,9 +219,9 @@ describe('a peer that replays recorded messages', () => {
     peer.say(peer.recorded('catalog-snapshot-functions', node.url), 'accepted')
     peer.say(peer.status(), 'accepted')
     const { queues } = node
-    queues?.create('jobs')
+    await addQueue(node, 'jobs')
     queues?.get('jobs')?.subscribe({ subscriberId: 's', topicPattern: '#', deliver: () => {} })
-    queues?.send('jobs', 't', 1)
+    await queues?.sendAnywhere('jobs', 1, { topic: 't' })
     await env.advance(1_500)
     const { metrics } = lastStatus(peer)
     expect(metrics.queue_metrics).toEqual({

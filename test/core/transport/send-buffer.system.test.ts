@@ -57,7 +57,7 @@ it.each(['near', 'far'] as const)(
 
 it('a worker keeps its connection when its results exceed its buffer', async () => {
   await using worker = await connect(nodes.far.url)
-  await worker.queues.create('pages')
+  await worker.declareQueue('pages')
   const jobs = await Promise.all(Array.from({ length: 200 }, (_, n) => worker.submit('pages', n)))
   let runs = 0
   const render = () => ANSWER.slice(++runs, 240_000)

@@ -240,17 +240,6 @@ const QUEUES: Readonly<Record<string, Case>> = {
     await (await node.submit(name, sample())).result().catch(() => {})
     return async () => (await api.queues.deadLetters(name))[0]?.payload
   },
-  ...Object.fromEntries(
-    (['send', 'submit'] as const).map((method): [string, Case] => [
-      `queues.${method}`,
-      (stage) =>
-        parked(stage, () =>
-          hand((value, headers) =>
-            stage.node.queues?.[method]('parked', 'topic', value, undefined, { headers }),
-          ),
-        ),
-    ]),
-  ),
   'queues.sendAnywhere': (stage) =>
     parked(stage, () =>
       hand((value, headers) =>
@@ -265,30 +254,10 @@ const QUEUES: Readonly<Record<string, Case>> = {
         }),
       ),
     ),
-  'queues.durable.send': (stage) =>
-    parked(stage, () =>
-      hand((value, headers) =>
-        stage.node.queues?.durable.send('parked', 'topic', value, undefined, { headers }),
-      ),
-    ),
-  async 'queues.durable.send, to a new queue'({ name, node }) {
-    await hand((value) => node.queues?.durable.send(name, 'topic', value))
+  async 'queues.sendAnywhere, to a new queue'({ name, node }) {
+    await hand((value) => node.queues?.sendAnywhere(name, value))
     return async () => (await node.anywhere.queues.peek(name))[0]?.payload
   },
-  'queues.durable.schedule': (stage) =>
-    scheduled(stage, () =>
-      hand((value, headers) =>
-        stage.node.queues?.durable.schedule('workflow.headers', {
-          name: stage.name,
-          cron: CRON,
-          time_zone: 'UTC',
-          topic: 'topic',
-          payload: JSON.stringify(value),
-          delivery_guarantee: 'at_least_once',
-          options: { headers: Object.assign(headers, { [JOB_HEADER]: '[]' }) },
-        }),
-      ),
-    ),
   async consume({ api, name, node }) {
     await node.declareQueue(name, { retryBackoffSeconds: 0 })
     const consumer = api.consume(

@@ -29,11 +29,9 @@ const WITHOUT_VALUES: Readonly<Record<string, string>> = {
   message: 'abort ask encoded end giveUp keepOutput prefetchResults seal warn watch',
   output: '',
   proposals: 'judge settle vote',
-  queues: `asked close consume consumeBatch create createHere decideVotes depth discover faultsOf
-    get info isKnown list lookFor observe outgoing pause purge redrive remove restore resume retryJob
-    routeTopic scheduleHere shareTopic snapshot subscribeAnywhere totals trustCluster unrouteTopic
-    unschedule update waited`,
-  'queues.durable': 'create get remove routeTopic shareTopic unrouteTopic unschedule',
+  queues: `asked close decideVotes depth discover faultsOf get info isKnown list observe pause purge
+    redrive remove restore resume routeTopic snapshot subscribeAnywhere totals trustCluster
+    unrouteTopic unschedule update waited`,
   run: 'now patched race shield sleep uuid',
   step: '',
   workflows: `backfillSchedule declared declaring get list pauseSchedule previewFork resumeSchedule

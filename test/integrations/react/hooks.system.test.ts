@@ -200,7 +200,7 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
 
   it.for(BOTH)("follow a job's state, progress and result (%s)", async (hooks) => {
     const { node, render, shows } = await open({ hooks })
-    await node.anywhere.queues.create('exports')
+    await node.declareQueue('exports')
     const { id } = await node.submit('exports', 7)
     await render({ job: id })
     await shows({ job: { state: 'waiting' } })

@@ -9,10 +9,10 @@ import {
   connect,
   HandlerTimeoutError,
   type QueuedMessage,
-  RawJson,
 } from '../../../src/client-node.ts'
 import { createNode, type Node } from '../../../src/node/app/index.ts'
 import { createCuttingProxy } from '../../observe/doctor/cutting-proxy.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 let node: Node
 let client: Client
@@ -34,10 +34,10 @@ afterAll(async () => {
   await node.stop()
 })
 
-function queueOf(...payloads: readonly unknown[]) {
+async function queueOf(...payloads: readonly unknown[]) {
   const name = `q${++queues}`
-  node.queues?.create(name, { max_retries: 1 })
-  for (const payload of payloads) node.queues?.send(name, name, payload)
+  await addQueue(node, name, { max_retries: 1 })
+  for (const payload of payloads) await node.queues?.sendAnywhere(name, payload)
   const queue = node.queues?.get(name)
   if (queue === undefined) throw new Error('there is a queue')
   return { name, queue }
@@ -60,7 +60,7 @@ function held(count: number) {
 
 describe('a consumer', () => {
   it('handles the configured number of messages at a time, and acknowledges each when its handler returns', async () => {
-    const { name, queue } = queueOf(1, 2, 3, 4, 5)
+    const { name, queue } = await queueOf(1, 2, 3, 4, 5)
     const { all, got, handle, release } = held(3)
     const consumer = client.consume(name, handle, { concurrency: 3 })
     await all
@@ -82,8 +82,8 @@ describe('a consumer', () => {
   })
 
   it('holds on to a message while its handler runs, and reports progress', async () => {
-    const { name, queue } = queueOf()
-    queue.send(name, new RawJson('1'), 'at_least_once', { visibility_timeout_seconds: 3 })
+    const { name, queue } = await queueOf()
+    await node.queues?.sendAnywhere(name, 1, { options: { visibility_timeout_seconds: 3 } })
     const extended = new Promise<void>((resolve) => {
       const { extend } = queue
       vi.spyOn(queue, 'extend').mockImplementation((...args) => {
@@ -102,7 +102,7 @@ describe('a consumer', () => {
   })
 
   it('retries a message whose handler throws, and finally dead-letters it with the reason', async () => {
-    const { name, queue } = queueOf('job')
+    const { name, queue } = await queueOf('job')
     const told: unknown[] = []
     const twice = Promise.withResolvers<void>()
     const onError: ConsumeOptions['onError'] = (error, message) => {
@@ -119,11 +119,11 @@ describe('a consumer', () => {
       [{ message: 'no paper' }, 'job', 1],
       [{ message: 'no paper' }, 'job', 2],
     ])
-    expect(queue.deadLetters()).toMatchObject([{ detail: 'no paper', attempts: 2 }])
+    expect(await queue.durably.deadLetters()).toMatchObject([{ detail: 'no paper', attempts: 2 }])
   })
 
   it('lets a backoff function set the retry delay, or dead-letter the message at once', async () => {
-    const { name, queue } = queueOf('later', 'hopeless')
+    const { name, queue } = await queueOf('later', 'hopeless')
     const asked: unknown[] = []
     const both = Promise.withResolvers<void>()
     const backoff: ConsumeOptions['backoff'] = (attempt, error, { payload }) => {
@@ -138,14 +138,16 @@ describe('a consumer', () => {
       [1, 'later'],
       [1, 'hopeless'],
     ])
-    expect(queue.deadLetters()).toMatchObject([{ reason: 'Rejected by consumer', attempts: 1 }])
+    expect(await queue.durably.deadLetters()).toMatchObject([
+      { reason: 'Rejected by consumer', attempts: 1 },
+    ])
     expect(await client.call('queue_peek', name)).toMatchObject([
       { payload: 'later', ready_at: expect.closeTo(Date.now() / 1000 + 3_600, -3) },
     ])
   })
 
   it('reports a backoff function that returns no valid delay, and retries the message anyway', async () => {
-    const { name } = queueOf('job')
+    const { name } = await queueOf('job')
     const reported: string[] = []
     const retried = Promise.withResolvers<void>()
     await using _ = client.consume(
@@ -158,7 +160,7 @@ describe('a consumer', () => {
   })
 
   it('acknowledges a batch together, except for the messages that its handler fails', async () => {
-    const { name, queue } = queueOf(1, 2, 3)
+    const { name, queue } = await queueOf(1, 2, 3)
     const handled = Promise.withResolvers<unknown[]>()
     const consumer = client.consumeBatch<number>(
       name,
@@ -171,11 +173,11 @@ describe('a consumer', () => {
     expect(await handled.promise).toEqual([1, 2, 3])
     await consumer.stop()
     expect(queue.statistics().messages_acknowledged).toBe(2)
-    expect(queue.deadLetters()).toMatchObject([{ detail: 'even' }])
+    expect(await queue.durably.deadLetters()).toMatchObject([{ detail: 'even' }])
   })
 
   it('takes a message away from a hung handler, says why, and continues with the next one', async () => {
-    const { name, queue } = queueOf('hangs', 'next')
+    const { name, queue } = await queueOf('hangs', 'next')
     const told: unknown[] = []
     const aborted: unknown[] = []
     const done = Promise.withResolvers<void>()
@@ -191,11 +193,11 @@ describe('a consumer', () => {
     expect(told).toEqual([expect.any(HandlerTimeoutError), expect.any(HandlerTimeoutError)])
     expect(aborted).toEqual(told)
     const detail = 'not handled within 5 ms, the timeoutMs of the consumer'
-    expect(queue.deadLetters()).toMatchObject([{ detail, attempts: 2 }])
+    expect(await queue.durably.deadLetters()).toMatchObject([{ detail, attempts: 2 }])
   })
 
   it('stops on an abort signal, and at once if the signal is already aborted', async () => {
-    const { name, queue } = queueOf(1)
+    const { name, queue } = await queueOf(1)
     const none = client.consume(name, () => expect.unreachable('it has stopped'), {
       signal: AbortSignal.abort(),
     })
@@ -217,14 +219,14 @@ describe('a consumer', () => {
       onError: told.resolve,
     })
     expect(String(await told.promise)).toContain('Queue later does not exist')
-    node.queues?.create('later')
-    node.queues?.send('later', 'later', 'at last')
+    await addQueue(node, 'later')
+    await node.queues?.sendAnywhere('later', 'at last')
     expect(await got.promise).toBe('at last')
     await consumer.stop()
   })
 
   it('continues after a lost connection, and then acknowledges what it handled in the meantime', async () => {
-    const { name, queue } = queueOf('before')
+    const { name, queue } = await queueOf('before')
     const proxy = createCuttingProxy()
     const url = `ws://127.0.0.1:${await proxy.wayTo(Number(new URL(node.url).port))}`
     const connected: (() => void)[] = []
@@ -238,7 +240,7 @@ describe('a consumer', () => {
     const back = new Promise<void>((resolve) => connected.push(resolve))
     proxy.cut()
     await back
-    node.queues?.send(name, name, 'after')
+    await node.queues?.sendAnywhere(name, 'after')
     release()
     while (queue.statistics().messages_acknowledged < 2) await client.call('echo', 0)
     expect(got).toEqual(['before', 'after'])

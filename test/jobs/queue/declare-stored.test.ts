@@ -126,20 +126,3 @@ describe('clients', () => {
     expect(node.queues).toBeUndefined()
   })
 })
-
-describe('node.queues.create', () => {
-  it('warns once that it ignores other options', async () => {
-    const { node, warnings } = await start({ enableDefaultQueue: true })
-    for (const maxSize of [100, 100, 5_000, 5_000]) node.queues?.create('calls', { maxSize })
-    expect(warnings('declareQueue')).toEqual([expect.stringContaining('max_size from 100 to 5000')])
-  })
-
-  it('warns once in each process that has its own queue of one name', async () => {
-    const first = await start({ enableDefaultQueue: true })
-    first.node.queues?.create('invoices')
-    const second = await start({ enableDefaultQueue: true, peers: [first.node.url] })
-    second.node.queues?.create('invoices')
-    const counts = () => [first, second].map(({ warnings }) => warnings('separate queue').length)
-    await vi.waitFor(() => expect(counts()).toEqual([1, 1]), PATIENT)
-  })
-})

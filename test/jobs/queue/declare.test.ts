@@ -2,6 +2,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { SettingsInput } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 async function setUp(nodes: number, settings: SettingsInput = {}) {
   const fabric = await createTestFabric({
@@ -95,9 +96,9 @@ describe('declareQueue', () => {
     expect((await configAt(1, 'mails')).max_retries).toBe(1)
   })
 
-  it('merges the separate queues that an earlier release created in each process', async () => {
+  it('merges the separate queues that were created in each process', async () => {
     const { fabric, holders, node, settle } = await setUp(3, { enableDefaultQueue: true })
-    for (const index of fabric.live) node(index).queues?.create('mails')
+    for (const index of fabric.live) await addQueue(node(index), 'mails')
     for (const index of fabric.live) await settle(node(index).send('mails', index))
     await fabric.advance(1_000)
     await settle(node(2).declareQueue('mails', { maxRetries: 8 }))

@@ -40,7 +40,7 @@ export function deliveryPromises(nodes: () => readonly [Node, Node]): void {
 
   async function newQueue(options: QueueOptions = {}): Promise<string> {
     const name = `deliveries-${++queues}`
-    await sender.queues.create(name, options)
+    await sender.declareQueue(name, { retryBackoffSeconds: 0, ...options })
     const [first, second] = nodes().map((node) => node.queues)
     await second?.isKnown(name, 60_000)
     if (first?.get(name)?.shared !== undefined)
@@ -174,7 +174,7 @@ export function deliveryPromises(nodes: () => readonly [Node, Node]): void {
     worker.consume(queue, handle, QUIET)
     const message = await begun
     await ask('queue_delete', queue)
-    await sender.queues.create(queue)
+    await sender.declareQueue(queue)
     expect(await aborted(message)).toBeInstanceOf(DeliveryEndedError)
     end()
   })

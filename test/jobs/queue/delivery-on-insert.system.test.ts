@@ -103,9 +103,7 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
     await idle(node)
     // On a busy machine, `node.send` can put a part of a burst off until the next turn.
     const sends = [0, 5, 0, 9].map((priority, at) =>
-      (node.queues as NonNullable<Node['queues']>).durable.send('q', 'q', at, 'at_least_once', {
-        priority,
-      }),
+      (node.queues as NonNullable<Node['queues']>).sendAnywhere('q', at, { options: { priority } }),
     )
     const ids = (await Promise.all(sends)).map(({ message_id }) => `${message_id}`)
     expect(await wereDelivered(ids)).toEqual([false, true, false, true])

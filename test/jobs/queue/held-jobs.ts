@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import type { Job, Node, SettingsInput, SubmitOptions } from '../../../src/index.ts'
 import { jobWaiterHeaders } from '../../../src/jobs/wire/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { start, stopAll } from './job-nodes.ts'
 
 export const WAIT = { timeout: 100_000, interval: 100 }
@@ -52,9 +53,9 @@ export function heldJobPromises(storageIn: (folder: string) => SettingsInput): v
   /** Declares `parts-NAME` on Ada and `books-NAME` on Bob. */
   async function declare(name: string): Promise<[parts: string, books: string]> {
     const [parts, books] = [`parts-${name}`, `books-${name}`]
-    await ada.queues?.durable.create(parts)
+    await addQueue(ada, parts)
     await ada.declareQueue(parts, { keepJobsMax: 1 })
-    await bob.queues?.durable.create(books)
+    await addQueue(bob, books)
     await Promise.all([bob.queues?.isKnown(parts, 60_000), ada.queues?.isKnown(books, 60_000)])
     return [parts, books]
   }

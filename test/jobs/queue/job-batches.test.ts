@@ -1,6 +1,7 @@
 /** Checks that jobs which are submitted or completed together behave like single ones. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { CommandNotFoundError, connect, type SettingsInput } from '../../../src/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { start } from './job-nodes.ts'
 
 /** The client has submitted one job, so the node has invited batches. */
@@ -54,7 +55,7 @@ describe('jobs of one turn', () => {
     const { client, node } = await setUp()
     const other = await start('Bob', { peers: [node.url] })
     onTestFinished(() => other.stop())
-    other.queues?.create('far')
+    await addQueue(other, 'far')
     await node.queues?.isKnown('far', 60_000)
     const jobs = await Promise.all([1, 2, 3].map((number) => client.submit('far', number)))
     const ran: unknown[] = []
@@ -93,7 +94,7 @@ describe('jobs of one turn', () => {
     const { client, node } = await setUp()
     const other = await start('Bob', { peers: [node.url] })
     onTestFinished(() => other.stop())
-    other.queues?.create('far')
+    await addQueue(other, 'far')
     await node.queues?.isKnown('far', 60_000)
     other.unregister('queue_job_complete')
     await expect

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { type StoredError, storedError } from '../../../src/core/wire/index.ts'
 import { type Client, connect, type FailedJob, type Node } from '../../../src/index.ts'
 import type { StepRecord } from '../../../src/jobs/wire/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { failureOf } from './jobs.ts'
 
 /** Only the cause has this text, so it is not part of the job's error message. */
@@ -56,7 +57,7 @@ export function jobErrorPromises(nodes: () => readonly [Node, Node]): void {
   beforeEach(async () => {
     const [first, second] = nodes()
     queue = `errors-${++queues}`
-    await second.queues?.durable.create(queue)
+    await addQueue(second, queue)
     await first.queues?.isKnown(queue, 60_000)
     client = await connect({ url: first.url, defaults: '0.6' })
     await client.declareQueue(queue, { maxRetries: 1, retryBackoffSeconds: 0 })

@@ -1,5 +1,6 @@
 /** Starts nodes with queues for the job tests. */
 import { createNode, type Node, type SettingsInput } from '../../../src/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 export async function start(name: string, more: SettingsInput = {}): Promise<Node> {
   const settings = { host: '127.0.0.1', port: 0, logLevel: 'CRITICAL' } as const
@@ -14,8 +15,8 @@ export async function startPair(
 ): Promise<[Node, Node]> {
   const ada = await start('Ada', settingsOf('Ada'))
   const bob = await start('Bob', { ...settingsOf('Bob'), peers: [ada.url] })
-  await ada.queues?.durable.create('of-ada')
-  await bob.queues?.durable.create('of-bob')
+  await addQueue(ada, 'of-ada')
+  await addQueue(bob, 'of-bob')
   await Promise.all([ada.queues?.isKnown('of-bob', 60_000), bob.queues?.isKnown('of-ada', 60_000)])
   return [ada, bob]
 }

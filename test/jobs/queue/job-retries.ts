@@ -8,6 +8,7 @@ import {
   NonRetryableError,
   type QueuedMessage,
 } from '../../../src/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { failureOf } from './jobs.ts'
 
 const refusal = (ms: number, status = 429) =>
@@ -25,7 +26,7 @@ export function jobRetryPromises(nodes: () => readonly [Node, Node]): void {
   beforeEach(async () => {
     const [first, second] = nodes()
     queue = `retries-${++queues}`
-    await second.queues?.durable.create(queue)
+    await addQueue(second, queue)
     await first.queues?.isKnown(queue, 60_000)
     client = await connect({ url: first.url, defaults: '0.6' })
     await client.declareQueue(queue, { maxRetries: 1, retryBackoffSeconds: 0 })

@@ -10,6 +10,7 @@ import {
   type SettingsInput,
 } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { failureOf, hangingHandler } from './jobs.ts'
 
 async function setUp(nodes: number, more: SettingsInput = {}, monitored = false) {
@@ -32,7 +33,7 @@ async function setUp(nodes: number, more: SettingsInput = {}, monitored = false)
 describe('a job in a fabric', () => {
   it('is found on every node when each node has a queue of the same name', async () => {
     const { converge, node, queues, settle } = await setUp(2)
-    for (const index of [0, 1]) queues(index).create('local')
+    for (const index of [0, 1]) await addQueue(fabric.node(index), 'local')
     await converge()
     for (const messageId of ['a', 'b']) await settle(node(1).submit('local', 1, { messageId }))
     expect(await settle(node(0).job('local', 'b').status())).toMatchObject({ state: 'waiting' })
@@ -63,8 +64,8 @@ describe('a job in a fabric', () => {
 
   it('stays blocked without raising an alert, even while the node of its dependency is cut off', async () => {
     const { converge, cut, fabric, node, queues, settle } = await setUp(2, {}, true)
-    queues(0).create('parts')
-    queues(1).create('sums')
+    await addQueue(fabric.node(0), 'parts')
+    await addQueue(fabric.node(1), 'sums')
     await converge()
     const work = Promise.withResolvers<string>()
     const part = await settle(node(0).submit('parts', 1, { delaySeconds: 90 }))
@@ -86,13 +87,13 @@ describe('a job in a fabric', () => {
 
   it('is reported as removed to its waiter and its handler when its queue is deleted', async () => {
     const { fabric, node, queues, settle } = await setUp(1)
-    queues(0).create('jobs')
+    await addQueue(fabric.node(0), 'jobs')
     const { aborted, begun, handle } = hangingHandler()
     node(0).consume('jobs', handle, { onError() {} })
     const failure = failureOf(await settle(node(0).submit('jobs', 1)))
     await settle(begun)
     await fabric.advance(10)
-    queues(0).remove('jobs')
+    await fabric.settle(fabric.node(0).anywhere.queues.remove('jobs'))
     const removed = { code: 'job_removed', reason: 'its queue was deleted' }
     expect(await settle(Promise.all([failure, aborted]))).toMatchObject([removed, removed])
   })
@@ -119,7 +120,7 @@ describe('a job in a fabric', () => {
     'keeps $kept of 200 large results in memory with $settings (read at once: $isReadAtOnce)',
     async ({ isReadAtOnce, kept, settings }) => {
       const { fabric, node, queues, settle } = await setUp(1, settings)
-      queues(0).create('pictures')
+      await addQueue(fabric.node(0), 'pictures')
       node(0).consume('pictures', () => 'x'.repeat(200_000))
       const jobs: Job[] = []
       for (let n = 0; n < 200; n++) {
@@ -138,8 +139,8 @@ describe('a job in a fabric', () => {
 
   it('stays blocked while its queue is full, and is released when there is room', async () => {
     const { fabric, node, queues, settle } = await setUp(1)
-    queues(0).create('parts')
-    queues(0).create('sums', { maxSize: 1 })
+    await addQueue(fabric.node(0), 'parts')
+    await addQueue(fabric.node(0), 'sums', { maxSize: 1 })
     node(0).consume('parts', () => 'part')
     await settle(node(0).send('sums', 'in the way'))
     const after = [await settle(node(0).submit('parts', 1))]

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect, connectCluster, type Node, type SettingsInput } from '../../../src/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { deliveryPromises } from './deliveries.ts'
 import { jobErrorPromises } from './job-errors.ts'
 import { start, startPair, stopAll } from './job-nodes.ts'
@@ -34,7 +35,7 @@ describe('jobs in memory', () => {
       },
     })
     onTestFinished(() => node.stop())
-    node.queues?.create('jobs')
+    await addQueue(node, 'jobs')
     await using sender = await connect({ url: node.url, authToken: 's' })
     await using submitter = await connect({ url: node.url, authToken: 'j' })
     await using worker = await connect({ url: node.url, authToken: 'w' })

@@ -60,7 +60,7 @@ export function jobPromises(nodes: () => readonly [Node, Node]): void {
 
   async function newQueue(options: QueueOptions = {}, at = worker): Promise<string> {
     const name = `jobs-${++queues}`
-    await at.queues.create(name, options)
+    await at.declareQueue(name, { retryBackoffSeconds: 0, ...options })
     return name
   }
 

@@ -10,6 +10,7 @@ import {
 } from '../../../src/client-node.ts'
 import type { QueueInfo } from '../../../src/jobs/wire/index.ts'
 import type { Node } from '../../../src/node/app/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 export interface Received {
   readonly attempt: number
@@ -29,7 +30,7 @@ export async function queueAt([here, there]: readonly [Node, Node], config: obje
     node.callWith({ kwargs: { queue_name: name, ...more } }, fun) as Promise<T>
   // Creating the queue at the second node too makes that node find it without waiting for its next
   // poll.
-  for (const node of [here, there]) await node.queues?.durable.create(name, config)
+  for (const node of [here, there]) await addQueue(node, name, config)
   const receive = (max_messages = 100, wait_seconds = 0, node = there) =>
     ask<Received[]>('queue_receive', { max_messages, wait_seconds }, node)
   return {

@@ -8,6 +8,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { JobRemovedError } from '../../../src/client-node.ts'
 import type { QueueConfig } from '../../../src/jobs/wire/index.ts'
 import { createNode } from '../../../src/node/app/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 /** More messages than a queue keeps in memory. */
 const MANY = 1_300
@@ -34,7 +35,7 @@ function restarter(config: Partial<QueueConfig> = {}) {
     })
     await node.start()
     stop = () => node.stop()
-    node.queues.create('jobs', config)
+    await addQueue(node, 'jobs', config)
     const queue = node.queues.get('jobs') ?? expect.unreachable()
     const fill = () =>
       Promise.all(Array.from({ length: MANY }, (_, n) => node.send('jobs', long(n))))
@@ -59,7 +60,9 @@ describe('a queue in a SQLite file', () => {
     const job = await before.node.submit('jobs', 'delayed', { replaceKey: 'b', delaySeconds: 600 })
     await before.fill()
     await before.node.send('jobs', 'on the disk', { replaceKey: 'a' })
-    before.node.queues.send('jobs', 'jobs', 'before the restart', undefined, { replace_key: 'a' })
+    await before.node.queues.sendAnywhere('jobs', 'before the restart', {
+      options: { replace_key: 'a' },
+    })
     expect(before.queue.statistics().current_queue_size).toBe(MANY + 2)
 
     const { node, queue, take } = await start()
@@ -75,7 +78,7 @@ describe('a queue in a SQLite file', () => {
     const before = await start()
     const job = await before.node.submit('jobs', 1, { replaceKey: 'a', delaySeconds: 600 })
     const { node, queue } = await start()
-    const sent = node.queues.durable.send('jobs', 'jobs', 2, undefined, { replace_key: 'a' })
+    const sent = node.queues.sendAnywhere('jobs', 2, { options: { replace_key: 'a' } })
     await Promise.all([sent, queue.jobs.cancel(job.id, 'too late')])
     expect(queue.statistics().current_queue_size).toBe(1)
   })

@@ -41,7 +41,7 @@ async function send(lane: number): Promise<void> {
     const priority = Math.floor(n / QUEUES.length) % 3
     const key = `${queue}/${lane}/${priority}/${n}`
     const options = queue === 'keyed' ? { order_key: `${lane}` } : { priority }
-    const { success } = await queues.durable.send(queue, 't', key, 'at_least_once', options)
+    const { success } = await queues.sendDurably(queue, 't', key, 'at_least_once', options)
     if (success) say('sent', [key])
   }
 }
@@ -65,7 +65,7 @@ async function sendTogether(): Promise<void> {
 async function sendAlone(): Promise<void> {
   for (;;) {
     const key = `${DIRECT}/alone/0/${next++}`
-    const { success } = await queues.durable.send(DIRECT, 't', key)
+    const { success } = await queues.sendDurably(DIRECT, 't', key)
     if (success) say('sent', [key])
   }
 }

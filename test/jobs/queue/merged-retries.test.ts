@@ -29,7 +29,7 @@ async function setUp(
     slow.resolve()
     await merged(1)
     await fabric.advance(5_000)
-    const letters = queue(0)?.deadLetters()
+    const letters = await queue(0)?.durably.deadLetters()
     return [await stateAt(0), letters?.filter(({ message }) => message.message_id === 'x').length]
   }
   return { ...world, afterMerge }

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect, type SettingsInput } from '../../../src/index.ts'
 import { waitUntil } from '../../../src/tools/testing/wait-until.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { start } from './job-nodes.ts'
 
 /** Returns a function that stops the node if it runs, and starts it at an address it never had. */
@@ -38,8 +39,8 @@ it('its queues deliver at once, and are listed once', async () => {
   for (let round = 0; round < 4; round++) {
     const node = await move()
     await using own = await connect(node.url)
-    await own.queues.create('claimed')
-    node.queues?.create('apart')
+    await own.declareQueue('claimed')
+    await addQueue(node, 'apart')
     const listed = await waitUntil('both are at the new address', async () => {
       const all = (await client.call('queue_list')) as { node_id: string; away: boolean }[]
       return all.filter(({ node_id, away }) => node_id === node.url && !away).length === 2 && all
@@ -55,7 +56,7 @@ it('its queues deliver at once, and are listed once', async () => {
 it('it has the messages that its program sent right before it stopped', async () => {
   const move = movingNode({})
   const before = await move()
-  before.queues?.create('audit')
+  await addQueue(before, 'audit')
   const sends = Array.from({ length: 300 }, (_, n) => before.send('audit', [n, 'x'.repeat(100)]))
   const outcomes = Promise.allSettled(sends)
   const after = await move()

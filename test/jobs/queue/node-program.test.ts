@@ -5,6 +5,7 @@
 import { describe, expect, it } from 'vitest'
 import { ClientClosedError, createNode, type QueueManagement } from '../../../src/index.ts'
 import { createTestFabric, type TestFabric } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 const QUIET = { port: 0, monitoringEnabled: false, logLevel: 'CRITICAL' } as const
 
@@ -15,7 +16,7 @@ async function twoNodes(): Promise<TestFabric> {
     seed: 1,
     settings: (index) => ({ enableDefaultQueue: index === 0 }),
   })
-  fabric.node(0).queues?.create('mails', { maxRetries: 1 })
+  await addQueue(fabric.node(0), 'mails', { maxRetries: 1 })
   await fabric.until(() => fabric.converged(), 10_000)
   return fabric
 }
@@ -107,11 +108,11 @@ describe('a node as sender and consumer', () => {
 
   it('consumes only once it has started, and lets timers run while it is busy', async () => {
     const node = await createNode({ ...QUIET, enableDefaultQueue: true })
-    node.queues.create('loop')
+    await addQueue(node, 'loop')
     await node.send('loop', 0)
     const first = Promise.withResolvers<boolean>()
     let isStarting = false
-    node.queues.consume('loop', () => {
+    node.consume('loop', () => {
       first.resolve(isStarting)
       return node.send('loop', 0)
     })
@@ -135,8 +136,7 @@ describe('the queue management methods', () => {
     const queues = await way(fabric)
     const node = fabric.node(0)
     const story = async (): Promise<void> => {
-      expect(await queues.create('jobs', { maxRetries: 0, maxSize: undefined })).toBe(true)
-      expect(await queues.create('jobs')).toBe(false)
+      await node.declareQueue('jobs', { maxRetries: 0, maxSize: undefined })
       expect(await queues.list('jobs')).toMatchObject([{ name: 'jobs', problem: null }])
       await queues.pause('jobs')
       await queues.routeTopic('orders.#', 'jobs')

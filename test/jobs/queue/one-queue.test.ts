@@ -2,8 +2,10 @@
  * Checks, in virtual time, that a name refers to one queue per cluster, whichever nodes created it.
  */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { queueSystem } from '../../../src/jobs/server/system.ts'
 import type { NodeQueues } from '../../../src/node/app/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 type Answer = Readonly<Record<string, unknown>>
 
@@ -70,8 +72,8 @@ describe('queues that were created during a partition', () => {
     await call(0, 'queue_create', 'jobs')
     await fabric.advance(1_000)
     await call(1, 'queue_create', 'jobs')
-    for (let n = 0; n < 500; n++) queues(1).send('jobs', 't', n)
-    queues(1).send('jobs', 't', 'later', 'at_least_once', { delay_seconds: 3_600 })
+    for (let n = 0; n < 500; n++) await queues(1).sendAnywhere('jobs', n, { topic: 't' })
+    await queues(1).sendAnywhere('jobs', 'later', { topic: 't', options: { delay_seconds: 3_600 } })
     await call(1, 'queue_route_topic', 'print.#', 'jobs')
     await call(1, 'queue_schedule', 'jobs', 'daily', '0 9 * * *', 'good morning')
     const [dead] = (await call(1, 'queue_receive', 'jobs')) as unknown as { message_id: string }[]
@@ -87,15 +89,18 @@ describe('queues that were created during a partition', () => {
         60_000,
       ),
     ).toBe(true)
-    // The application on the node that gives up its queue can still change that queue.
+    // A change can still reach the queue on the node that gives it up.
     const daily = { time_zone: 'UTC', topic: 't', payload: 'null', options: {} }
     for (const name of ['daily', 'late'])
-      queues(1).schedule('jobs', {
-        ...daily,
-        name,
-        cron: '0 7 * * *',
-        delivery_guarantee: 'at_least_once',
-      })
+      await fabric
+        .node(1)
+        .system(queueSystem)
+        ?.registry.schedule('jobs', {
+          ...daily,
+          name,
+          cron: '0 7 * * *',
+          delivery_guarantee: 'at_least_once',
+        })
     // The consumer may acknowledge the message on any node.
     expect(await call(0, 'queue_ack', 'jobs', held?.message_id)).toEqual({ acknowledged: true })
     expect(await fabric.until(() => holders('jobs').length === 1, 10_000)).toBe(true)
@@ -172,9 +177,9 @@ describe('a queue that is deleted while its messages are moved to another node',
     const { fabric, holders, isMoving, queues } = await setUpMove()
     fabric.heal()
     expect(await fabric.until(isMoving, 60_000)).toBe(true)
-    queues(1).remove('jobs')
+    await fabric.settle(fabric.node(1).anywhere.queues.remove('jobs'))
     await fabric.advance(1_000)
-    queues(1).create('jobs')
+    await addQueue(fabric.node(1), 'jobs')
     await fabric.advance(30_000)
     expect(holders('jobs')).toEqual([0, 1])
     expect(isMoving()).toBe(false)
@@ -213,7 +218,7 @@ describe('a queue whose node is unreachable', () => {
       await fabric.settle(fabric.call(1, 'queue_create', 'bills', null, null, false, true)),
     ).toMatchObject({ created: true, node_id: fabric.url(1) })
     await call(2, 'queue_send', 'bills', 'second')
-    queues(0).send('bills', 't', 'first')
+    await queues(0).sendAnywhere('bills', 'first', { topic: 't' })
     fabric.heal()
     expect(await fabric.until(() => queues(1).get('bills') === undefined, 60_000)).toBe(true)
     expect(await call(2, 'queue_peek', 'bills')).toMatchObject([
@@ -297,7 +302,7 @@ describe('a queue that waits for the node of an older queue', () => {
 
   it('frees the name when it is deleted', async () => {
     const { call, fabric, queues } = await setUpHeld()
-    expect(queues(1).remove('jobs')).toBe(true)
+    expect(await fabric.settle(fabric.node(1).anywhere.queues.remove('jobs'))).toBe(true)
     await fabric.advance(1_000)
     expect(await call(1, 'queue_list')).toEqual([])
   })
@@ -392,11 +397,11 @@ describe('queues that are deliberately local to a node', () => {
     const { call, fabric, holders, queues } = await setUp()
     const divided = () =>
       fabric.live.flatMap((index) => fabric.node(index).diagnosis().divided_queues ?? [])
-    queues(0).create('own')
-    queues(1).create('own')
+    await addQueue(fabric.node(0), 'own')
+    await addQueue(fabric.node(1), 'own')
     await call(2, 'queue_create', 'jobs')
     const other = holders('jobs')[0] === 0 ? 1 : 0
-    queues(other).create('jobs')
+    await addQueue(fabric.node(other), 'jobs')
     await fabric.advance(30_000)
     expect(divided()).toMatchObject([{ name: 'jobs', nodes: { length: 2 }, foreign: [] }])
     await call(2, 'queue_merge', 'jobs')
@@ -407,7 +412,7 @@ describe('queues that are deliberately local to a node', () => {
 
   it('stay separate', async () => {
     const { call, fabric, holders, queues } = await setUp()
-    queues(0).create('own')
+    await addQueue(fabric.node(0), 'own')
     await fabric.settle(fabric.call(1, 'queue_create', 'own', null, null, true))
     await fabric.advance(30_000)
     expect(holders('own')).toEqual([0, 1])

@@ -5,6 +5,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { NodeQueues } from '../../../src/node/app/index.ts'
 import { createFederation } from '../../cluster/fabric/clusters.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 const CLUSTERS = ['lyon', 'oslo', 'rome']
 
@@ -22,7 +23,7 @@ async function setUp() {
   onTestFinished(() => fabric.close())
   const queues = (index: number) => fabric.node(index).queues as NodeQueues
   expect(await fabric.until(() => federation.routed() && fabric.converged(), 60_000)).toBe(true)
-  for (const index of [1, 2, 3]) queues(index).create('prices', { max_size: 10 })
+  for (const index of [1, 2, 3]) await addQueue(fabric.node(index), 'prices', { max_size: 10 })
   expect(
     await fabric.until(
       () => [0, 1, 2, 3].every((index) => queues(index).discover('prices').length === 3),
@@ -67,7 +68,7 @@ describe('a message for three clusters', () => {
 
   it('is delivered nowhere if two clusters disagree, one because it is full and one because its application votes no', async () => {
     const { fabric, queues, waiting } = await setUp()
-    for (let n = 0; n < 10; n++) queues(1).send('prices', 'old', n)
+    for (let n = 0; n < 10; n++) await queues(1).sendAnywhere('prices', n, { topic: 'old' })
     const end = queues(3).decideVotes(({ cluster, topic }) =>
       cluster === 'oslo' && topic === 'prices' ? 'the market is closed' : undefined,
     )

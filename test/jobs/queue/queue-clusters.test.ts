@@ -4,6 +4,7 @@ import { connect } from '../../../src/client-node.ts'
 import type { ReceivedQueueMessage } from '../../../src/jobs/wire/index.ts'
 import type { Node, NodeQueues } from '../../../src/node/app/index.ts'
 import { clusters, createSocketFabric, type SocketFabric, waitUntil } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
 
 describe('queues of two clusters on real sockets', () => {
@@ -19,7 +20,7 @@ describe('queues of two clusters on real sockets', () => {
     })
     ;[bank, shop] = fabric.nodes as [Node, Node]
     for (const queue of ['payments', 'refunds']) {
-      queuesOf(bank).create(queue, { max_retries: 0 })
+      await addQueue(bank, queue, { max_retries: 0 })
       await waitUntil('the shop knows the queue', () => queuesOf(shop).discover(queue).length === 1)
     }
   })
@@ -75,9 +76,11 @@ describe('queues of two clusters on real sockets', () => {
     const [{ message_id } = { message_id: '' }] = JSON.parse(received.out) as {
       message_id: string
     }[]
-    expect(queuesOf(bank).get('refunds')?.reject(message_id, 'cli', { detail: 'not mine' })).toBe(
-      true,
-    )
+    expect(
+      await queuesOf(bank)
+        .get('refunds')
+        ?.durably.reject(message_id, 'cli', { detail: 'not mine' }),
+    ).toBe(true)
     expect(JSON.parse((await run('dead-letters', 'refunds')).out)).toMatchObject({
       dead_letters: [
         {
@@ -131,7 +134,7 @@ describe('a message for three clusters on real sockets', () => {
       settings: { enableDefaultQueue: true },
     })
     const queuesAt = (index: number) => fabric.node(index).queues as NodeQueues
-    for (const index of [0, 1, 2]) queuesAt(index).create('prices')
+    for (const index of [0, 1, 2]) await addQueue(fabric.node(index), 'prices')
     await waitUntil('all know all three', () =>
       [0, 1, 2].every((index) => queuesAt(index).discover('prices').length === 3),
     )

@@ -4,6 +4,7 @@ import { RawJson } from '../../../src/core/wire/index.ts'
 import type { ReceivedQueueMessage } from '../../../src/jobs/wire/index.ts'
 import type { NodeQueues } from '../../../src/node/app/index.ts'
 import { type ClusterPlan, createFederation } from '../../cluster/fabric/clusters.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 async function setUp(
   nodes: ClusterPlan['nodes'],
@@ -42,7 +43,7 @@ describe('a message for a remote queue', () => {
         ['middle', 'west'],
       ],
     )
-    queues(3).create('invoices')
+    await addQueue(fabric.node(3), 'invoices')
     await heard(0, 1)
     const result = await fabric.settle(
       queues(0).sendAnywhere('invoices', new RawJson('{"no":42.0}'), { topic: 'invoice.new' }),
@@ -69,7 +70,7 @@ describe('a message for a remote queue', () => {
 
   it('reaches another node of the same cluster', async () => {
     const { fabric, heard, queues, waiting } = await setUp({ east: 3 })
-    queues(2).create('jobs')
+    await addQueue(fabric.node(2), 'jobs')
     await heard(1, 1)
     expect(await fabric.settle(queues(1).sendAnywhere('jobs', 1))).toMatchObject({
       success: true,
@@ -82,7 +83,7 @@ describe('a message for a remote queue', () => {
     const { fabric, federated, heard, queues } = await setUp({ east: 1, west: 1 }, [
       ['east', 'west'],
     ])
-    queues(1).create('small', { max_size: 1 })
+    await addQueue(fabric.node(1), 'small', { max_size: 1 })
     await heard(0, 1)
     await fabric.settle(queues(0).sendAnywhere('small', 1))
     const refused = await fabric.settle(queues(0).sendAnywhere('small', 2))
@@ -119,7 +120,7 @@ describe('a message for a remote queue', () => {
     const { fabric, federated, heard, queues, waiting } = await setUp({ east: 1, west: 1 }, [
       ['east', 'west'],
     ])
-    queues(1).create('jobs')
+    await addQueue(fabric.node(1), 'jobs')
     await heard(0, 1)
     fabric.cut(1, 0)
     const sending = queues(0).sendAnywhere('jobs', 'once')
@@ -138,7 +139,7 @@ describe('a message for a remote queue', () => {
     const { fabric, federated, heard, queues, waiting } = await setUp({ east: 1, west: 2 }, [
       ['east', 'west'],
     ])
-    for (const index of [1, 2]) queues(index).create('jobs')
+    for (const index of [1, 2]) await addQueue(fabric.node(index), 'jobs')
     await heard(0, 2)
     fabric.cut(1, 0)
     const sending = queues(0).sendAnywhere('jobs', 'must live')
@@ -154,7 +155,7 @@ describe('a message for a remote queue', () => {
 
   it('is abandoned after its retries', async () => {
     const { fabric, heard, queues } = await setUp({ east: 1, west: 1 }, [['east', 'west']])
-    queues(1).create('jobs')
+    await addQueue(fabric.node(1), 'jobs')
     await heard(0, 1)
     fabric.partition([0], [1])
     const result = await fabric.settle(
@@ -186,7 +187,7 @@ describe('a node whose preset creates queues automatically', () => {
 describe('an announced queue', () => {
   it('is still known everywhere after five minutes, and disappears as soon as it is deleted', async () => {
     const { fabric, heard, queues } = await setUp({ east: 1, west: 2 }, [['east', 'west']])
-    queues(2).create('lasting', { queue_type: 'priority', max_size: 7 })
+    await addQueue(fabric.node(2), 'lasting', { queue_type: 'priority', max_size: 7 })
     await heard(0, 1)
     await fabric.advance(5 * 60_000)
     expect(queues(0).discover('last*')).toMatchObject([
@@ -204,15 +205,15 @@ describe('an announced queue', () => {
         },
       },
     ])
-    queues(2).remove('lasting')
+    await fabric.settle(fabric.node(2).anywhere.queues.remove('lasting'))
     expect(await fabric.until(() => queues(0).discover().length === 0, 2_000)).toBe(true)
   })
 
   it('reports its health', async () => {
     const { fabric, heard, queues } = await setUp({ east: 2 })
-    queues(1).create('filling', { max_size: 10 })
+    await addQueue(fabric.node(1), 'filling', { max_size: 10 })
     await heard(0, 1)
-    for (let i = 0; i < 8; i++) queues(1).send('filling', 't', i)
+    for (let i = 0; i < 8; i++) await queues(1).sendAnywhere('filling', i, { topic: 't' })
     queues(1).get('filling')?.subscribe({ subscriberId: 's', topicPattern: 'other' })
     const filling = () => queues(0).discover('filling')[0]
     expect(
@@ -229,7 +230,7 @@ describe('a subscription to queues on any node', () => {
     const { fabric, federated, heard, queues } = await setUp({ east: 1, west: 1 }, [
       ['east', 'west'],
     ])
-    for (const name of ['ev1', 'ev2', 'other']) queues(1).create(name)
+    for (const name of ['ev1', 'ev2', 'other']) await addQueue(fabric.node(1), name)
     await heard(0, 3)
     const got: ReceivedQueueMessage[] = []
     const end = queues(0).subscribeAnywhere({
@@ -240,11 +241,14 @@ describe('a subscription to queues on any node', () => {
     await fabric.advance(1_000)
     expect(federated(1).remote_subscriptions).toBe(1)
     expect(queues(1).totals().active_subscriptions).toBe(2)
-    queues(1).send('ev1', 'order.new', new RawJson('1.0'), 'at_least_once', {
-      priority: 3,
-      headers: { from: 'shop' },
+    await queues(1).sendAnywhere('ev1', new RawJson('1.0'), {
+      topic: 'order.new',
+      options: {
+        priority: 3,
+        headers: { from: 'shop' },
+      },
     })
-    queues(1).send('other', 'order.new', 2)
+    await queues(1).sendAnywhere('other', 2, { topic: 'order.new' })
     await fabric.advance(1_000)
     expect(got).toMatchObject([
       {
@@ -260,15 +264,15 @@ describe('a subscription to queues on any node', () => {
     })
 
     // The subscription also covers a queue that is created later.
-    queues(1).create('ev3')
-    queues(1).send('ev3', 'late', 3)
+    await addQueue(fabric.node(1), 'ev3')
+    await queues(1).sendAnywhere('ev3', 3, { topic: 'late' })
     await fabric.advance(1_000)
     expect(got).toHaveLength(2)
 
     end()
     await fabric.advance(1_000)
     expect(federated(1).remote_subscriptions).toBe(0)
-    queues(1).send('ev1', 'order.new', 4)
+    await queues(1).sendAnywhere('ev1', 4, { topic: 'order.new' })
     await fabric.advance(1_000)
     expect(got).toHaveLength(2)
     expect(queues(1).get('ev1')?.statistics().current_queue_size).toBe(1)
@@ -276,7 +280,7 @@ describe('a subscription to queues on any node', () => {
 
   it('redelivers a message on which its subscriber failed', async () => {
     const { fabric, heard, queues } = await setUp({ east: 1, west: 1 }, [['east', 'west']])
-    queues(1).create('ev')
+    await addQueue(fabric.node(1), 'ev')
     await heard(0, 1)
     const attempts: number[] = []
     queues(0).subscribeAnywhere({
@@ -288,7 +292,7 @@ describe('a subscription to queues on any node', () => {
       },
     })
     await fabric.advance(1_000)
-    queues(1).send('ev', 't', 1)
+    await queues(1).sendAnywhere('ev', 1, { topic: 't' })
     await fabric.advance(5_000)
     expect(attempts).toEqual([1, 2, 3])
     expect(queues(1).info('ev')?.statistics).toMatchObject({
@@ -301,21 +305,21 @@ describe('a subscription to queues on any node', () => {
     const { fabric, federated, heard, queues, waiting } = await setUp({ east: 1, west: 1 }, [
       ['east', 'west'],
     ])
-    queues(1).create('ev')
+    await addQueue(fabric.node(1), 'ev')
     await heard(0, 1)
     queues(0).subscribeAnywhere({ subscriberId: 's', queuePattern: 'ev', deliver: () => {} })
     await fabric.advance(1_000)
     expect(federated(1).remote_subscriptions).toBe(1)
     await fabric.stop(0)
     await fabric.until(() => federated(1).remote_subscriptions === 0, 10_000)
-    queues(1).send('ev', 't', 1)
+    await queues(1).sendAnywhere('ev', 1, { topic: 't' })
     await fabric.advance(1_000)
     expect(waiting(1, 'ev')).toBe(1)
   })
 
   it('loses no message if its node dies while handling one', async () => {
     const { fabric, heard, queues, waiting } = await setUp({ east: 1, west: 1 }, [['east', 'west']])
-    queues(1).create('ev')
+    await addQueue(fabric.node(1), 'ev')
     await heard(0, 1)
     queues(0).subscribeAnywhere({
       subscriberId: 's',
@@ -323,7 +327,7 @@ describe('a subscription to queues on any node', () => {
       deliver: () => new Promise(() => {}),
     })
     await fabric.advance(1_000)
-    queues(1).send('ev', 't', 1)
+    await queues(1).sendAnywhere('ev', 1, { topic: 't' })
     await fabric.advance(1_000)
     expect(queues(1).get('ev')?.statistics().current_in_flight_count).toBe(1)
     fabric.crash(0, { silent: true })
@@ -334,7 +338,7 @@ describe('a subscription to queues on any node', () => {
     const { fabric, federated, heard, queues } = await setUp({ east: 1, west: 1 }, [
       ['east', 'west'],
     ])
-    queues(1).create('ev')
+    await addQueue(fabric.node(1), 'ev')
     await heard(0, 1)
     const got: string[] = []
     queues(0).subscribeAnywhere({
@@ -344,9 +348,9 @@ describe('a subscription to queues on any node', () => {
     })
     await fabric.advance(1_000)
     await fabric.restart(1)
-    queues(1).create('ev')
+    await addQueue(fabric.node(1), 'ev')
     expect(await fabric.until(() => federated(1).remote_subscriptions === 1, 60_000)).toBe(true)
-    queues(1).send('ev', 'again', 1)
+    await queues(1).sendAnywhere('ev', 1, { topic: 'again' })
     await fabric.advance(1_000)
     expect(got).toEqual(['again'])
   })
@@ -355,8 +359,8 @@ describe('a subscription to queues on any node', () => {
 describe('the queue functions of a node', () => {
   it('work on queues of other nodes and clusters', async () => {
     const { fabric, heard, queues } = await setUp({ east: 2, west: 1 }, [['east', 'west']])
-    queues(1).create('near')
-    queues(2).create('far')
+    await addQueue(fabric.node(1), 'near')
+    await addQueue(fabric.node(2), 'far')
     await heard(0, 2)
     for (const name of ['near', 'far']) {
       expect(await fabric.call(0, 'queue_send', name, { n: 1 })).toMatchObject({ success: true })
@@ -390,8 +394,8 @@ describe('the queue functions of a node', () => {
 
   it('enqueue publications from other nodes', async () => {
     const { fabric, queues, waiting } = await setUp({ east: 2 })
-    queues(1).create('audit')
-    queues(1).routeTopic('user.#', 'audit')
+    await addQueue(fabric.node(1), 'audit')
+    await fabric.settle(fabric.node(1).anywhere.queues.routeTopic('user.#', 'audit'))
     await fabric.until(
       () => fabric.node(0).explainTopic('user.created').reason === 'remote_only',
       10_000,

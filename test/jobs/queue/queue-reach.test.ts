@@ -2,6 +2,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { NodeQueues } from '../../../src/node/app/index.ts'
 import { type ClusterPlan, createFederation } from '../../cluster/fabric/clusters.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 async function setUp(
   nodes: ClusterPlan['nodes'],
@@ -34,7 +35,7 @@ describe('a queue on a node that has no direct link to this one', () => {
     const far = Array.from({ length: sender }, (_, index) => index).find(
       (index) => fabric.node(sender).explainPeer(fabric.url(index)).link === undefined,
     ) as number
-    queues(far).create('jobs')
+    await addQueue(fabric.node(far), 'jobs')
     await heard(sender, 1)
     expect(await fabric.call(sender, 'queue_send', 'jobs', 1)).toMatchObject({ success: true })
     expect(queues(far).get('jobs')?.statistics().current_queue_size).toBe(1)
@@ -44,7 +45,7 @@ describe('a queue on a node that has no direct link to this one', () => {
 describe('a queue whose node has failed', () => {
   it('is not chosen, and callers are told why', async () => {
     const { fabric, heard, queues } = await setUp({ east: 3 })
-    queues(1).create('jobs')
+    await addQueue(fabric.node(1), 'jobs')
     await heard(0, 1)
     fabric.crash(1, { silent: true })
     const explained = () => fabric.node(0).explain.queue('jobs')
@@ -79,7 +80,7 @@ describe('a queue whose node has failed', () => {
 
   it('is passed over for another queue of the same name', async () => {
     const { fabric, heard, queues } = await setUp({ east: 3 })
-    for (const index of [1, 2]) queues(index).create('jobs')
+    for (const index of [1, 2]) await addQueue(fabric.node(index), 'jobs')
     await heard(0, 2)
     fabric.crash(1, { silent: true })
     expect(
@@ -97,7 +98,7 @@ describe('a queue whose node has failed', () => {
       ['east', 'middle'],
       ['middle', 'west'],
     ])
-    queues(2).create('jobs')
+    await addQueue(fabric.node(2), 'jobs')
     await heard(0, 1)
     sever('middle', 'west')
     await expect(fabric.call(0, 'queue_info', 'jobs')).rejects.toMatchObject({
@@ -111,9 +112,9 @@ describe('a queue whose node has failed', () => {
 describe('creating, deleting and redriving queues', () => {
   it('stays within the local cluster unless another is named, and reports which node did it', async () => {
     const { fabric, heard, queues } = await setUp({ east: 2, west: 1 }, [['east', 'west']])
-    queues(1).create('orders')
-    queues(2).create('orders')
-    queues(2).create('bills')
+    await addQueue(fabric.node(1), 'orders')
+    await addQueue(fabric.node(2), 'orders')
+    await addQueue(fabric.node(2), 'bills')
     await heard(0, 3)
     expect(await fabric.call(0, 'queue_create', 'orders')).toMatchObject({
       created: false,

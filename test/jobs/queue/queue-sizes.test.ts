@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Client, connect } from '../../../src/client-node.ts'
 import { createNode, type Node, type NodeQueues } from '../../../src/node/app/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 const KIB = 1024
 
@@ -36,7 +37,7 @@ describe('large messages', () => {
   beforeAll(async () => {
     keeper = await start('keeper', [], 1024 * KIB)
     other = await start('other', [keeper.url], 600 * KIB)
-    queuesOf(keeper).create('big', { max_retries: 0, default_visibility_timeout_seconds: 1 })
+    await addQueue(keeper, 'big', { max_retries: 0, default_visibility_timeout_seconds: 1 })
     while (queuesOf(other).discover('big').length === 0)
       await new Promise((resolve) => setTimeout(resolve, 10))
   })
@@ -54,7 +55,8 @@ describe('large messages', () => {
     client.callWith({ kwargs: { queue_name: 'big', ...kwargs } }, fun) as Promise<unknown>
 
   it('are returned in batches that fit, even through another node, and those that do not fit are left untouched', async () => {
-    for (let i = 0; i < 5; i++) queuesOf(keeper).send('big', 't', 'x'.repeat(200 * KIB))
+    for (let i = 0; i < 5; i++)
+      await queuesOf(keeper).sendAnywhere('big', 'x'.repeat(200 * KIB), { topic: 't' })
     const first = (await using(other, (client) =>
       call(client, 'queue_receive', { max_messages: 5 }),
     )) as Messages

@@ -34,7 +34,7 @@ describe.runIf(isPostgresNeeded)('replicas that share a database', () => {
       (queue) => bob.submit(queue, 1),
       (queue) => bob.call('queue_receive', queue),
       (queue) =>
-        bob.queues?.durable.send(queue, queue, 1).then(({ success }) => expect(success).toBe(true)),
+        bob.queues?.sendAnywhere(queue, 1).then(({ success }) => expect(success).toBe(true)),
     ]
     for (const [index, use] of [...uses, ...uses].entries()) {
       await ada.declareQueue(`new-${index}`)

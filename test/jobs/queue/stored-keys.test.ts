@@ -68,7 +68,7 @@ async function drain({ queue, take }: ReturnType<typeof start>): Promise<string[
   const taken: string[] = []
   for (let id: string | undefined = 'm0'; id !== undefined; id = await take()) {
     taken.push(id)
-    queue.acknowledge(id, 'w')
+    await queue.durably.acknowledge(id, 'w')
   }
   return taken
 }
@@ -135,7 +135,7 @@ describe('a long backlog of one order key', () => {
 
   it('is moved in order, although a later message is in memory', async () => {
     const { env, queue, send, take } = await blocked()
-    queue.acknowledge('m0', 'w')
+    await queue.durably.acknowledge('m0', 'w')
     await take()
     await send(`m${MANY}`, { order_key: 'hot' })
     const chosen = { move: 'm', ids: undefined, idEnd: '', sentUntil: Number.POSITIVE_INFINITY }
@@ -222,7 +222,7 @@ describe('a long backlog of one order key', () => {
         if (next !== undefined) running.push(...waiting.splice(waiting.indexOf(next), 1))
       } else if (choice < 6) {
         const [done] = running.splice(int(5), 1)
-        if (done !== undefined) queue.acknowledge(done.id, 'w')
+        if (done !== undefined) await queue.durably.acknowledge(done.id, 'w')
       } else if (choice < 7) {
         const [gone] = waiting.splice(int(waiting.length + 1), 1)
         if (gone !== undefined) await queue.jobs.cancel(gone.id, 'no longer needed')
@@ -294,7 +294,7 @@ describe('a node that crashes as soon as it has stored a replacement', () => {
     await before.send('old', { ...JOB, replace_key: 'k' })
     if (state !== 'waiting') await before.take()
     if (state === 'retrying' || state === 'dead')
-      before.queue.reject('old', 'w', { requeue: state === 'retrying' })
+      await before.queue.durably.reject('old', 'w', { requeue: state === 'retrying' })
     await before.env.advance(100)
     Object.assign(before.storage.queues, { change: async () => {} })
     await before.send('new', { ...JOB, replace_key: 'k' })

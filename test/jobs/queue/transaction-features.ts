@@ -8,6 +8,7 @@ import {
   QueueNotInDatabaseError,
 } from '../../../src/client-node.ts'
 import { createNode, type Node } from '../../../src/node/app/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { queueAt } from './key-features.ts'
 
 /** @param nodes Returns two nodes that share their queues in the database at `url`. */
@@ -214,7 +215,7 @@ export function transactionFeatures(nodes: () => readonly [Node, Node], url: () 
     const alone = await createNode({ port: 0, enableDefaultQueue: true, logLevel: 'CRITICAL' })
     onTestFinished(() => alone.stop())
     await alone.start()
-    alone.queues.create(name)
+    await addQueue(alone, name)
     await expect(alone.send(name, 1, { transaction })).rejects.toThrow(QueueNotInDatabaseError)
 
     await transaction.query('DELETE FROM mpreg.queue WHERE name = $1', [name])

@@ -4,6 +4,7 @@
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { clusters, createTestFabric } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 async function setUp(nodes: number | ReturnType<typeof clusters> = 3) {
   const fabric = await createTestFabric({
@@ -14,7 +15,7 @@ async function setUp(nodes: number | ReturnType<typeof clusters> = 3) {
   })
   onTestFinished(() => fabric.close())
   expect(await fabric.until(() => fabric.converged(), 60_000)).toBe(true)
-  fabric.node(0).queues?.create('mails')
+  await addQueue(fabric.node(0), 'mails')
   await fabric.advance(5_000)
   const problems = () =>
     fabric.problems(2).map(({ consequences, code, severity, summary }) => ({

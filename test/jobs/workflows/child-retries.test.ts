@@ -69,7 +69,7 @@ describe('the retry of a parent', () => {
     const { fabric, node, start } = await setUp({ enableDefaultQueue: true }, 2)
     const client = await fabric.client(home)
     await fabric.settle(node.declareQueue('workflow.order'))
-    await fabric.settle(client.queues.create('workflow.parent'))
+    await fabric.settle(client.declareQueue('workflow.parent'))
     await fabric.advance(5_000)
     const spy = vi.spyOn(client, 'callWith')
     await fabric.settle(node.workflow('order', (run) => run.waitFor('never')).ready)

@@ -14,6 +14,7 @@ import { definitions } from '../../../src/node/host/systems/definitions.ts'
 import { createTestFabric, waitUntil } from '../../../src/testing.ts'
 import { freePorts } from '../../../src/tools/testing/free-ports.ts'
 import { createFederation } from '../../cluster/fabric/clusters.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 /** The root scope is left out: no component logs under it, and it stands for all scopes. */
 const expected = Object.keys(
@@ -204,9 +205,9 @@ async function nodesInVirtualTime(heard: Heard): Promise<void> {
   fabric.node(0).proposals?.propose('limit', 1)
   await fabric.settle(Promise.resolve(fabric.node(0).ledger?.record('limit')))
   fabric.node(0).services.register({ name: 'web', port: 80, check: false })
-  queues?.create('orders', { message_ttl_seconds: 1 })
-  queues?.send('orders', 'orders.new', 1)
-  fabric.node(2).queues?.create('far')
+  await addQueue(fabric.node(0), 'orders', { message_ttl_seconds: 1 })
+  await queues?.sendAnywhere('orders', 1, { topic: 'orders.new' })
+  await addQueue(fabric.node(2), 'far')
   await fabric.until(() => queues?.discover('far').length === 1, 5_000)
   await fabric.settle(Promise.resolve(queues?.sendAnywhere('far', 1)))
   await fabric.settle(

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { MANAGEMENT_ROOT } from '../../../src/core/wire/index.ts'
 import { createNode } from '../../../src/node/app/index.ts'
 import { waitUntil } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
 
 describe('a node that is asked about the fabric', () => {
@@ -22,7 +23,7 @@ describe('a node that is asked about the fabric', () => {
         })
       },
     )
-    shop.node.queues?.create('orders')
+    await addQueue(shop.node, 'orders')
     await waitUntil(
       'the queue is known',
       async () => (await ask('/catalog?type=queues')).queues.length > 0,
@@ -105,7 +106,7 @@ describe('a node that is asked about the fabric', () => {
   })
 
   it('shows what happens in a queue of another node', async () => {
-    shop.node.queues?.submit('orders', 'orders', { number: 1 })
+    await shop.node.queues?.sendAnywhere('orders', { number: 1 })
     const { queues } = await ask('/catalog?type=queues')
     expect(queues).toMatchObject([{ name: 'orders', nodes: [shop.node.url] }])
     const { cluster_id: cluster } = queues[0]
@@ -132,7 +133,7 @@ describe('a node that is asked about the fabric', () => {
   })
 
   it('shows the blocked jobs of a queue, and the messages that its limits hold back', async () => {
-    await shop.node.queues?.durable.create('exports', { max_in_flight_per_key: 1 })
+    await addQueue(shop.node, 'exports', { max_in_flight_per_key: 1 })
     const first = await shop.node.submit('exports', 1, { fairKey: 'acme' })
     await shop.node.send('exports', 2, { fairKey: 'acme' })
     const { id } = await shop.node.submit('exports', 3, { after: [first] })

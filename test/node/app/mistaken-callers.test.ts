@@ -35,9 +35,3 @@ it('does not tell a send that overlaps the stop that its queue is missing', asyn
   await node.stop()
   expect(await sent).toMatchObject({ errorCode: 'node_stopping' })
 })
-
-it('refuses a payload in the place of the topic, instead of storing an empty message', async () => {
-  const node = await started({ enableDefaultQueue: true, monitoringEnabled: false })
-  await node.declareQueue('mails')
-  expect(() => node.queues?.send('mails', { no: 1 } as never, undefined)).toThrow('use node.send')
-})

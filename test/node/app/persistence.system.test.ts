@@ -263,7 +263,10 @@ describe('a node with a storage', () => {
       const found: string[] = []
       for (const queue of queues?.list() ?? []) {
         const received = await queue.receive({ subscriberId: 'w', max: 100 })
-        const messages = [...received, ...queue.deadLetters().map(({ message }) => message)]
+        const messages = [
+          ...received,
+          ...(await queue.durably.deadLetters()).map(({ message }) => message),
+        ]
         for (const { message_id, payload, topic } of messages)
           found.push(`${message_id} ${topic} "payload":${payload.text},"delivery_guarantee"`)
       }

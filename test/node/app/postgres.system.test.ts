@@ -25,6 +25,7 @@ import {
 } from '../../../src/node/app/index.ts'
 import { openPostgresStorage } from '../../../src/node/storage/index.ts'
 import { createProcessFabric } from '../../cluster/fabric/process-fabric.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import {
   createPostgresServer,
   isPostgresNeeded,
@@ -82,7 +83,7 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
 
   it('accept a message id once, whichever node it is sent to, and keep an older message with the same id', async () => {
     const [ada, bob] = [await start('Ada'), await start('Bob')]
-    await ada.queues.durable.create('jobs')
+    await addQueue(ada, 'jobs')
     await expect.poll(() => bob.queues.get('jobs')).toBeDefined()
     const send = ({ queues }: { queues: NodeQueues }, n: number) =>
       queues.sendAnywhere('jobs', n, { messageId: 'report' })
@@ -130,8 +131,8 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
       fabricRouteKeyRegistry: { clusters: {} },
     }
     const before = await start('Ada', more)
-    await before.queues.durable.create('jobs', { max_retries: 7 })
-    await before.queues.durable.send('jobs', 't', { n: 1 })
+    await addQueue(before, 'jobs', { max_retries: 7 })
+    await before.queues.sendAnywhere('jobs', { n: 1 }, { topic: 't' })
     await before.call('namespace_policy_apply', {
       enabled: true,
       rules: [{ namespace: 'shop' }],
@@ -172,10 +173,11 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
   it('serve a queue together, so each receives what others sent and settles what others delivered', async () => {
     const ada = await start('Ada')
     const bob = await start('Bob', { peers: [ada.url] })
-    const [here, there] = [ada.queues.durable, bob.queues.durable]
-    expect(await here.create('jobs', { max_retries: 0 })).toBe(true)
-    expect(await there.create('jobs')).toBe(false)
-    for (const n of [1, 2]) expect(await here.send('jobs', 't', n)).toMatchObject({ success: true })
+    const [here, there] = [ada.queues, bob.queues]
+    expect(await addQueue(ada, 'jobs', { max_retries: 0 })).toBe(true)
+    expect(await addQueue(bob, 'jobs')).toBe(false)
+    for (const n of [1, 2])
+      expect(await here.sendAnywhere('jobs', n)).toMatchObject({ success: true })
     const [first, second] =
       (await bob.queues.get('jobs')?.receive({ subscriberId: 'w', max: 9 })) ?? []
     expect([first, second]).toMatchObject([
@@ -185,12 +187,12 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
     expect(
       await ada.queues.get('jobs')?.extend(first?.message_id ?? '', 'w', { seconds: 90 }),
     ).toBe(true)
-    expect(await here.get('jobs')?.acknowledge(first?.message_id ?? '', 'w')).toBe(true)
-    expect(await there.get('jobs')?.acknowledge(first?.message_id ?? '', 'w')).toBe(false)
+    expect(await here.get('jobs')?.durably.acknowledge(first?.message_id ?? '', 'w')).toBe(true)
+    expect(await there.get('jobs')?.durably.acknowledge(first?.message_id ?? '', 'w')).toBe(false)
     expect(
-      await here.get('jobs')?.reject(second?.message_id ?? '', 'w', { detail: 'broken' }),
+      await here.get('jobs')?.durably.reject(second?.message_id ?? '', 'w', { detail: 'broken' }),
     ).toBe(true)
-    expect(await there.get('jobs')?.deadLetters()).toMatchObject([
+    expect(await there.get('jobs')?.durably.deadLetters()).toMatchObject([
       {
         message: { payload: { text: '2' } },
         reason: 'Max retries exceeded',
@@ -201,16 +203,16 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
     ])
 
     const waiting = ada.queues.get('jobs')?.receive({ subscriberId: 'w', waitSeconds: 60 })
-    expect(await there.get('jobs')?.redrive()).toBe(1)
+    expect(await there.get('jobs')?.durably.redrive()).toBe(1)
     expect(await waiting).toMatchObject([{ payload: { text: '2' }, attempt: 1 }])
-    expect(await there.remove('jobs')).toBe(true)
+    expect(await bob.anywhere.queues.remove('jobs')).toBe(true)
     await expect.poll(() => ada.queues.get('jobs')).toBeUndefined()
   })
 
   it('deliver matching messages to subscribers wherever they were sent, and enqueue a publication once', async () => {
     const ada = await start('Ada')
     const bob = await start('Bob', { peers: [ada.url] })
-    await ada.queues.durable.create('jobs')
+    await addQueue(ada, 'jobs')
     await expect.poll(() => bob.queues.get('jobs')).toBeDefined()
     const seen: string[] = []
     let failures = 1
@@ -222,16 +224,16 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
         seen.push(`${payload.text} ${attempt}`)
       },
     })
-    await bob.queues.durable.send('jobs', 'other', 0)
-    await bob.queues.durable.send('jobs', 'order.new', 1)
+    await bob.queues.sendAnywhere('jobs', 0, { topic: 'other' })
+    await bob.queues.sendAnywhere('jobs', 1, { topic: 'order.new' })
     await expect.poll(() => seen).toEqual(['1 2'])
 
-    expect(await bob.queues.durable.routeTopic('order.*', 'jobs')).toBe(true)
+    await bob.anywhere.queues.routeTopic('order.*', 'jobs')
     await expect.poll(() => ada.queues.info('jobs')?.topic_routes).toEqual(['order.*'])
     await expect.poll(() => ada.explainTopic('order.x').nodes.length).toBeGreaterThan(0)
     ada.publish('order.x', 2)
     await expect.poll(() => seen).toEqual(['1 2', '2 1'])
-    await bob.queues.durable.send('jobs', 'order.last', 3)
+    await bob.queues.sendAnywhere('jobs', 3, { topic: 'order.last' })
     await expect.poll(() => seen).toEqual(['1 2', '2 1', '3 1'])
     expect(await bob.queues.get('jobs')?.receive({ subscriberId: 'w', max: 9 })).toMatchObject([
       { topic: 'other' },
@@ -241,9 +243,9 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
   it('list a queue once, and explain which node delivered to which consumer', async () => {
     const ada = await start('Ada')
     const bob = await start('Bob', { peers: [ada.url] })
-    await ada.queues.durable.create('jobs', { max_size: 2 })
+    await addQueue(ada, 'jobs', { max_size: 2 })
     await expect.poll(() => bob.queues.get('jobs')).toBeDefined()
-    for (const n of [1, 2]) await ada.queues.durable.send('jobs', 't', n)
+    for (const n of [1, 2]) await ada.queues.sendAnywhere('jobs', n, { topic: 't' })
     const nodes = [ada.url, bob.url].sort()
     for (const node of [ada, bob]) {
       const listed = async () =>
@@ -291,10 +293,8 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
     running.push(behind)
     await behind.start()
     const queues = (behind as typeof behind & { readonly queues: NodeQueues }).queues
-    await queues.durable.create('jobs')
-    const fields = { time_zone: 'UTC', topic: 't', payload: '1', options: {} }
-    const tick = { ...fields, name: 'tick', cron: '* * * * * *' } as const
-    await queues.durable.schedule('jobs', { ...tick, delivery_guarantee: 'at_least_once' })
+    await addQueue(behind, 'jobs')
+    await queues.schedule('jobs', 'tick', { cron: '* * * * * *', payload: 1 })
     const [message] =
       (await queues.get('jobs')?.receive({ subscriberId: 'w', waitSeconds: 60 })) ?? []
     const dueMs = Date.parse(`${message?.options.headers.due_at}`)
@@ -357,21 +357,16 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
     await expectWake(2)
   })
 
-  it('reject blocking calls, and delivery guarantees that no node could provide', async () => {
+  it('reject delivery guarantees that no node could provide', async () => {
     const node = await start('Ada')
     const { queues } = node
-    expect(() => queues.create('jobs')).toThrow('use node.declareQueue()')
-    await queues.durable.create('jobs')
-    expect(() => queues.send('jobs', 't', 1)).toThrow('use node.send()')
-    expect(() => queues.get('jobs')?.acknowledge('1', 'w')).toThrow(
-      'use node.consume(), which acknowledges each handled message',
-    )
+    await addQueue(node, 'jobs')
     for (const guarantee of ['broadcast', 'quorum'] as const) {
-      await expect(queues.durable.send('jobs', 't', 1, guarantee)).rejects.toThrow(
+      await expect(queues.sendAnywhere('jobs', 1, { topic: 't', guarantee })).rejects.toThrow(
         `does not support ${guarantee} delivery`,
       )
     }
-    expect(await queues.durable.send('jobs', 'a\u0000', 1)).toMatchObject({
+    expect(await queues.sendAnywhere('jobs', 1, { topic: 'a\u0000' })).toMatchObject({
       success: false,
       error_message: expect.stringMatching(
         /cannot store text with the character U\+0000: remove that character$/,
@@ -417,7 +412,7 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
   it('lose no message when PostgreSQL is stopped and started under load', async () => {
     const ada = await start('Ada')
     const bob = await start('Bob', { peers: [ada.url] })
-    await ada.queues.durable.create('jobs')
+    await addQueue(ada, 'jobs')
     await expect.poll(() => bob.queues.get('jobs')).toBeDefined()
     const refusals = new Set<string>()
     const handled: number[] = []
@@ -430,7 +425,7 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
 
     const produce = async ({ queues }: typeof ada, first: number): Promise<void> => {
       for (let n = first; n < 200; n += 2) {
-        const send = () => queues.durable.send('jobs', 't', n, undefined, undefined, `job-${n}`)
+        const send = () => queues.sendAnywhere('jobs', n, { topic: 't', messageId: `job-${n}` })
         for (let answer = await send(); !answer.success; answer = await send()) {
           refusals.add(answer.error_message ?? '')
           await pause(RETRY_MS)
@@ -448,7 +443,7 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
           const n = Number(payload.text)
           handled.push(n)
           try {
-            if (await queues.durable.get('jobs')?.acknowledge(message_id, subscriberId))
+            if (await queues.get('jobs')?.durably.acknowledge(message_id, subscriberId))
               acknowledged.add(n)
           } catch {
             uncertain.add(n)

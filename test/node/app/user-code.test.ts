@@ -5,6 +5,7 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type Client, connect, type Message } from '../../../src/client-node.ts'
 import { createNode, type Node } from '../../../src/node/app/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 const never = (): never => {
   throw new Error('not to be read')
@@ -154,7 +155,8 @@ describe('a node', () => {
       await listener.publish('t', 1)
       expect((await heard.promise).payload).toBe(1)
 
-      const queue = other.queues?.create('q', { max_retries: 0 }) && other.queues.get('q')
+      await addQueue(other, 'q', { max_retries: 0 })
+      const queue = other.queues?.get('q')
       const dead = Promise.withResolvers<void>()
       if (!queue) return expect.unreachable('there is a queue')
       queue.subscribe({ subscriberId: 's', topicPattern: 'later', deliver: async () => fail() })
@@ -166,11 +168,11 @@ describe('a node', () => {
           fail()
         },
       })
-      other.queues?.send('q', 'later', 1)
-      other.queues?.send('q', 'now', 1)
-      other.queues?.send('q', 'later', 1, 'fire_and_forget')
+      await other.queues?.sendAnywhere('q', 1, { topic: 'later' })
+      await other.queues?.sendAnywhere('q', 1, { topic: 'now' })
+      await other.queues?.sendAnywhere('q', 1, { topic: 'later', guarantee: 'fire_and_forget' })
       await dead.promise
-      expect(queue.deadLetters().map(({ reason }) => reason)).toEqual([
+      expect((await queue.durably.deadLetters()).map(({ reason }) => reason)).toEqual([
         'All deliveries failed',
         'All deliveries failed',
       ])
@@ -203,7 +205,7 @@ describe('a node', () => {
     [
       'an option of a queue subscriber with a typing error',
       () => {
-        node.queues?.create('typing')
+        void addQueue(node, 'typing')
         node.queues
           ?.get('typing')
           ?.subscribe({ subscriberId: 's', topicPattern: '#', autoAck: false } as never)

@@ -317,7 +317,7 @@ describe('the storage of a machine', () => {
     } as const
     const single = await createNode({ ...settings, monitoringEnabled: false, logLevel: 'ERROR' })
     await single.start()
-    single.queues.create('earlier')
+    await single.declareQueue('earlier')
     await single.send('earlier', 'kept')
     await single.stop()
 

@@ -14,6 +14,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Call } from '../../../src/core/rpc/index.ts'
 import { createNode } from '../../../src/node/app/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 
 const [, , folder = ''] = process.argv
 const read = (name: string): string =>
@@ -59,14 +60,14 @@ node.register('stopMachineFromStuckHandler', async () => {
   await node.submit('jobs', null)
   node.consume('jobs', () => new Promise(() => process.kill(process.ppid, 'SIGTERM')))
 })
-if (read('early-queue') !== '') node.queues?.create(read('early-queue'))
+if (read('early-queue') !== '') await addQueue(node, read('early-queue'))
 await node.start().catch((error) => {
   if (read('broken') !== 'stubborn') throw error
   return new Promise(() => setInterval(() => {}, 1_000))
 })
 if (read('broken') === 'late') throw new Error('the database is away')
 if (node.queues !== undefined) {
-  await node.queues.durable.create('jobs')
+  await addQueue(node, 'jobs')
   if (read('cron') !== '') {
     await node.call('queue_schedule', 'jobs', 'tick', read('cron'))
     node.consume('jobs', ({ headers }) => console.log(`due ${headers.due_at}`))

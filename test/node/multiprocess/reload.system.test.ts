@@ -26,7 +26,7 @@ describe('a reload', () => {
     const settings = { enableDefaultQueue: true, persistenceConfig }
     const machine = await new RunningMachine(settings, 2, folder).served(2)
     await using client = await connect(machine.url)
-    await client.queues.create('orders')
+    await client.declareQueue('orders')
 
     machine.command.process.kill('SIGHUP')
     const sent: number[] = []

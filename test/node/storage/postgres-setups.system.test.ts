@@ -6,6 +6,7 @@ import { createNode, type Node } from '../../../src/node/app/index.ts'
 import { openPostgresStorage } from '../../../src/node/storage/index.ts'
 import { MIGRATIONS } from '../../../src/node/storage/postgres/migrations/all.ts'
 import { migrate } from '../../../src/node/storage/postgres/schema.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { isPgBouncerNeeded, startPgBouncer } from './pgbouncer.ts'
 import {
   createPostgresServer,
@@ -61,7 +62,7 @@ async function expectEveryJobOnce(url: string): Promise<void> {
   const numbers = Array.from({ length: 60 }, (_, n) => n)
   for (const fair_share of [false, true]) {
     const queue = `fair-${fair_share}`
-    for (const node of nodes) await node.queues?.durable.create(queue, { fair_share })
+    for (const node of nodes) await addQueue(node, queue, { fair_share })
     const runs: number[] = []
     const consumers = nodes.map((node) =>
       node.consume<number>(queue, ({ payload }) => runs.push(payload) && payload, {
@@ -138,7 +139,7 @@ describe.runIf(isPostgresNeeded)('PostgreSQL', () => {
         .replace('ENCODED', encodeURIComponent(server.folder))
         .replace('FOLDER', server.folder)
       const node = await startNode(url, 'Ada')
-      expect(await node.queues?.durable.create(`queue-${++databases}`)).toBe(true)
+      expect(await addQueue(node, `queue-${++databases}`)).toBe(true)
     })
 
     it('takes sslrootcert=system for the default authorities, and then insists on encryption', async () => {

@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import express from 'express'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { addQueue } from '../../support/add-queue.ts'
 import { skipBrowser, startChromium } from '../../support/chromium.ts'
 import { served, startNode } from './web-world.ts'
 
@@ -18,7 +19,7 @@ describe.skipIf(skipBrowser)('the dashboard under a path of a web server', () =>
       mgmtEnabled: true,
       enableDefaultQueue: true,
     })
-    node.queues?.create('bills')
+    await addQueue(node, 'bills')
     const server = express().listen(0, '127.0.0.1')
     node.attach(server, { dashboard: '/ops/admin' })
     await once(server, 'listening')

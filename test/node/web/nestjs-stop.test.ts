@@ -3,6 +3,7 @@ import { Global, Inject, Module, type ModuleMetadata } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { MpregConsumer, MpregFunction, MpregModule, MpregSubscribe } from '../../../src/nestjs.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { connected, createQuietNode, startNode } from './web-world.ts'
 
 const QUIET_APP = { logger: false, abortOnError: false } as const
@@ -63,7 +64,7 @@ const ARRANGEMENTS: Record<string, (mpreg: Mpreg) => ModuleMetadata> = {
 
 async function startApp(arrange = ARRANGEMENTS['the root module']) {
   const node = await startNode({ enableDefaultQueue: true })
-  node.queues?.create('jobs')
+  await addQueue(node, 'jobs')
   node.register('ping', () => 'pong')
   const root = moduleOf(arrange?.(MpregModule.forRoot({ node })) ?? {})
   const app = await NestFactory.createApplicationContext(root, QUIET_APP)

@@ -14,6 +14,7 @@ import {
   MpregSubscribe,
 } from '../../../src/nestjs.ts'
 import type { Node } from '../../../src/node/app/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { connected, post, QUIET } from './web-world.ts'
 
 const QUIET_APP = { logger: false, abortOnError: false } as const
@@ -41,8 +42,8 @@ class Shop {
     this.#node = node
   }
 
-  onModuleInit(): void {
-    this.#node.queues?.create('invoices')
+  async onModuleInit(): Promise<void> {
+    await addQueue(this.#node, 'invoices')
   }
 
   async order(item: string): Promise<string> {

@@ -8,6 +8,7 @@ import path from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { connect, type RpcError } from '../../../src/client-node.ts'
 import { createPortAllocator } from '../../../src/core/transport/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
 import { endLeftovers, mpreg, type Running, startMpreg } from '../../support/run-mpreg.ts'
 import type { Looking } from './looking.ts'
@@ -69,14 +70,14 @@ export function testRealNodes(at: Looking): void {
     annotate,
   }) => {
     const queues = front.node.queues
-    queues?.create('invoices')
+    await addQueue(front.node, 'invoices')
     const client = await connect(`ws://127.0.0.1:${port}`)
     // Wait until depot has learned about the queue.
     await expect
       .poll(() => client.call('queue_info', 'invoices').then(Boolean, () => false), PATIENCE)
       .toBe(true)
     client.consume('invoices', () => {})
-    queues?.send('invoices', 'invoices', 1)
+    await queues?.sendAnywhere('invoices', 1)
     await expect
       .poll(() => queues?.get('invoices')?.statistics().messages_acknowledged, PATIENCE)
       .toBe(1)
@@ -101,7 +102,7 @@ export function testRealNodes(at: Looking): void {
     await expect
       .poll(() => queues?.get('invoices')?.statistics().waiting_receivers, PATIENCE)
       .toBe(0)
-    queues?.send('invoices', 'invoices', 2)
+    await queues?.sendAnywhere('invoices', 2)
     await page.getByRole('heading', { name: /^Not healthy since \d\d:\d\d$/ }).waitFor()
 
     // The dashboard must use the same wording as the command line and the API.
@@ -132,7 +133,7 @@ export function testRealNodes(at: Looking): void {
     await page.locator('.what', { hasText: depotOr }).waitFor()
     await page.goBack()
 
-    queues?.remove('invoices')
+    await front.node.anywhere.queues.remove('invoices')
     await startDepot()
     await problem.first().waitFor({ state: 'detached' })
     await row.getByRole('img', { name: 'healthy' }).waitFor()

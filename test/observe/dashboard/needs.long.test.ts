@@ -10,6 +10,7 @@ import type { Locator, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Client, connect } from '../../../src/client-node.ts'
 import { createNodeFromFile, type Node } from '../../../src/node/app/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { skipBrowser } from '../../support/chromium.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
@@ -117,13 +118,15 @@ describe.skipIf(skipBrowser)('the dashboard for a new user', () => {
     errors: readonly string[] = [],
   ): Promise<void> {
     const queues = depot.queues
-    queues?.create(name, { dead_letter_max_receives: 1 })
+    await addQueue(depot, name, { dead_letter_max_receives: 1 })
     for (const [at, detail] of errors.entries()) {
-      queues?.send(name, name, { to: `ada+${at}@example.org` })
+      await queues?.sendAnywhere(name, { to: `ada+${at}@example.org` })
       const [message] = (await queues?.get(name)?.receive({ subscriberId: 'mailer' })) ?? []
-      queues?.get(name)?.reject(message?.message_id ?? '', 'mailer', { detail, requeue: false })
+      await queues
+        ?.get(name)
+        ?.durably.reject(message?.message_id ?? '', 'mailer', { detail, requeue: false })
     }
-    for (let number = 0; number < waiting; number++) queues?.send(name, name, { number })
+    for (let number = 0; number < waiting; number++) await queues?.sendAnywhere(name, { number })
   }
 
   /** Opens the overview and waits until it shows both nodes. */

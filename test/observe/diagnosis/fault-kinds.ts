@@ -1,6 +1,7 @@
 /** Defines how each kind of fault is injected and repaired, and what it affects. */
 import type { Random } from '../../../src/core/base/index.ts'
 import type { SettingsInput } from '../../../src/node/app/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import type { Programs, Service, WorkQueue } from './programs.ts'
 import type { Kind, Target } from './truth.ts'
 
@@ -286,7 +287,7 @@ export const FAULT_KINDS: Readonly<Record<Kind, Begin>> = {
     const { clusterOf, fabric } = programs
     const index = random.pick(fabric.live.filter(isFree))
     if (index === undefined) return undefined
-    fabric.node(index).queues?.create('returns')
+    await addQueue(fabric.node(index), 'returns')
     const sender = await fabric.client(index)
     const end = programs.add(1, () => sender.send('returns', { no: 1 }))
     return {
@@ -307,7 +308,7 @@ export const FAULT_KINDS: Readonly<Record<Kind, Begin>> = {
       nodesOf(queue.cluster).filter((index) => index !== queue.node && isFree(index)),
     )
     if (other === undefined) return undefined
-    fabric.node(other).queues?.create(queue.name)
+    void addQueue(fabric.node(other), queue.name)
     return {
       target: {
         queues: [queueId(queue)],

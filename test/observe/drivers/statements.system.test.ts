@@ -7,6 +7,7 @@ import { Kysely, sql as kyselySql, PostgresDialect } from 'kysely'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { WorkSummary } from '../../../src/core/wire/index.ts'
 import { createPostgresServer, isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
 import { startExplaining } from '../monitoring/explained-work.ts'
 import { READ_TOKEN } from '../monitoring/traced-fabric.ts'
@@ -81,7 +82,7 @@ describe.skipIf(!isPostgresNeeded)('a query', { timeout: 120_000 }, () => {
       await sql.unsafe(SLOW)
     }
     const { id, spans } = await traceOf(both)
-    node.queues?.create('reports')
+    await addQueue(node, 'reports')
     node.consume('reports', both)
     const job = await node.submit('reports', 1)
     await job.result()

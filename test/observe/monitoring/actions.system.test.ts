@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import type { Node, SettingsInput } from '../../../src/node/app/index.ts'
 import { createPostgresServer, isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
 
@@ -51,16 +52,16 @@ const queuesOf = ({ node }: MonitoredNode) => node.queues as NonNullable<Node['q
 
 /** Sends messages, and dead-letters one with each of the errors. */
 async function fill(at: MonitoredNode, errors: readonly string[], waiting: number): Promise<void> {
-  const { durable } = queuesOf(at)
-  await durable.create('mails', { dead_letter_max_receives: 1 })
-  await durable.create('letters')
+  await addQueue(at.node, 'mails', { dead_letter_max_receives: 1 })
+  await addQueue(at.node, 'letters')
   const queue = queuesOf(at).get('mails')
   for (const detail of errors) {
-    await durable.send('mails', 'mails', { detail })
+    await queuesOf(at).sendAnywhere('mails', { detail })
     const [message] = (await queue?.receive({ subscriberId: 'mailer' })) ?? []
     await queue?.durably.reject(message?.message_id ?? '', 'mailer', { detail, requeue: false })
   }
-  for (let number = 0; number < waiting; number++) await durable.send('mails', 'mails', { number })
+  for (let number = 0; number < waiting; number++)
+    await queuesOf(at).sendAnywhere('mails', { number })
 }
 
 describe.each(Object.entries(PLACES))('a queue %s', (_place, settingsOf) => {
@@ -190,6 +191,6 @@ describe('an action', () => {
       )
     const { cluster_id: cluster } = (await oak.json('/mgmt/v1/whoami')).body.node
     expect((await oak.json(`/mgmt/v1/queues/${cluster}/mails/dead-letters`)).status).toBe(403)
-    expect(queuesOf(oak).get('mails')?.deadLetters()).toHaveLength(1)
+    expect(await queuesOf(oak).get('mails')?.durably.deadLetters()).toHaveLength(1)
   })
 })

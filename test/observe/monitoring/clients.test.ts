@@ -7,6 +7,7 @@ import { type Client, connect } from '../../../src/client-node.ts'
 import { createRealEnv, type Env, type LogScope, silentLog } from '../../../src/core/base/index.ts'
 import type { Node, SettingsInput } from '../../../src/node/app/index.ts'
 import { OwnClients } from '../../../src/node/management/clients/own-clients.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
 import { stallFreeEnv } from '../../support/stall-free-env.ts'
@@ -46,10 +47,10 @@ async function hungMailer() {
   const env = stallFreeEnv()
   const oak = await start(env, 'oak', {})
   const elm = await start(env, 'elm', { peers: [oak.node.url] })
-  queuesOf(oak).create('letters')
-  queuesOf(elm).create('mails')
-  for (const payload of [1, 2]) queuesOf(elm).send('mails', 'mails', payload)
-  queuesOf(oak).send('letters', 'letters', 1)
+  await addQueue(oak.node, 'letters')
+  await addQueue(elm.node, 'mails')
+  for (const payload of [1, 2]) await queuesOf(elm).sendAnywhere('mails', payload)
+  await queuesOf(oak).sendAnywhere('letters', 1)
   await vi.waitFor(
     async () =>
       expect((await oak.json('/mgmt/v1/catalog?type=queues')).body.queues).toHaveLength(2),

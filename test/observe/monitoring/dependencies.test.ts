@@ -7,6 +7,7 @@ import { createVirtualEnv } from '../../../src/core/base/index.ts'
 import type { WorkTable } from '../../../src/core/telemetry/index.ts'
 import { connect, createNode, type Node, type SettingsInput } from '../../../src/index.ts'
 import { DependencyMeters } from '../../../src/observe/recording/dependency-meters.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { measuredFabric } from '../../support/measured-fabric.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 import { collectRows, observedTable } from '../../support/observed-table.ts'
@@ -81,7 +82,7 @@ describe('requests of the process', () => {
     const first = await start()
     const { node, rows } = await start({ enableDefaultQueue: true })
     const ask = async () => (await fetch(`${url}/200`)).status
-    node.queues?.create('mails')
+    await addQueue(node, 'mails')
     node.consume('mails', ask)
     await node.workflow('order', (run) => run.step('pay', ask)).ready
     await (await node.submit('mails', 1)).result()
@@ -200,7 +201,7 @@ describe('node.measure', () => {
       await node.measure('db', () => world.sleep(0, 300))
     }
     node.register('list', work)
-    node.queues?.create('mails')
+    await addQueue(node, 'mails')
     node.consume('mails', work)
     const { ready } = node.workflow('order', (run) => run.step('page-17', work))
     void ready.then(() => node.workflows.start('order', 1))

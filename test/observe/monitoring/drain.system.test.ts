@@ -6,6 +6,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest'
 import { connect, connectCluster } from '../../../src/client-node.ts'
 import type { Node, SettingsInput } from '../../../src/node/app/index.ts'
 import { createPostgresServer, isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import type { MonitoredNode } from '../../support/monitored-node.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
@@ -170,8 +171,8 @@ describe('a drained node', () => {
     }
     const oak = await start('oak', settings)
     const queues = oak.node.queues
-    queues?.create('orders')
-    queues?.send('orders', 'orders', { order: 1 })
+    await addQueue(oak.node, 'orders')
+    await queues?.sendAnywhere('orders', { order: 1 })
     expect(await command(oak, 'drain', '--force')).toMatchObject({ code: 0 })
     expect(await queues?.get('orders')?.receive({ subscriberId: 'till' })).toEqual([])
     await running.pop()?.stop()
@@ -187,8 +188,8 @@ describe('a drained node', () => {
     )
 
     const elm = await start('elm', { enableDefaultQueue: true })
-    elm.node.queues?.create('orders')
-    elm.node.queues?.send('orders', 'orders', { order: 1 })
+    await addQueue(elm.node, 'orders')
+    await elm.node.queues?.sendAnywhere('orders', { order: 1 })
     expect(await command(elm, 'drain', '--force', '--grace', '0.1')).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('in memory only'),
@@ -207,7 +208,7 @@ describe('a drained node', () => {
         persistenceConfig: { mode: 'postgres', postgresUrl: server.url },
       })
       const queuesOf = ({ node }: MonitoredNode) => node.queues as NonNullable<Node['queues']>
-      await queuesOf(oak).durable.create('orders')
+      await addQueue(oak.node, 'orders')
       await vi.waitFor(() => expect(queuesOf(elm).get('orders')).toBeDefined(), WAIT)
       const waiting = queuesOf(oak)
         .get('orders')
@@ -215,12 +216,12 @@ describe('a drained node', () => {
       expect(await command(oak, 'drain')).toMatchObject({ code: 0 })
       // The waiting receive returns empty, so that the consumer can try another node at once.
       expect(await waiting).toEqual([])
-      await queuesOf(oak).durable.send('orders', 'orders', { order: 1 })
+      await queuesOf(oak).sendAnywhere('orders', { order: 1 })
       expect(await queuesOf(oak).get('orders')?.receive({ subscriberId: 'at oak' })).toEqual([])
       expect(
         await queuesOf(elm).get('orders')?.receive({ subscriberId: 'at elm', waitSeconds: 20 }),
       ).toHaveLength(1)
-      await queuesOf(elm).durable.send('orders', 'orders', { order: 2 })
+      await queuesOf(elm).sendAnywhere('orders', { order: 2 })
       expect(await command(elm, 'undrain', 'oak')).toMatchObject({ code: 0 })
       expect(
         await queuesOf(oak).get('orders')?.receive({ subscriberId: 'at oak', waitSeconds: 20 }),

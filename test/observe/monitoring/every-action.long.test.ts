@@ -15,6 +15,7 @@ import type { Node, SettingsInput } from '../../../src/node/app/index.ts'
 import { pageFolder } from '../../../src/node/management/common/page-folder.ts'
 import { freePorts } from '../../../src/tools/testing/free-ports.ts'
 import { bridgedTo } from '../../../src/tools/testing/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { startChromium } from '../../support/chromium.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
@@ -157,7 +158,7 @@ async function nodeWithNewSettings(): Promise<string> {
 
 async function queueBesideAnother(): Promise<string> {
   const queues = ash.node.queues as NonNullable<Node['queues']>
-  if (queues.get('letters') === undefined) await queues.durable.create('letters')
+  if (queues.get('letters') === undefined) await addQueue(ash.node, 'letters')
   return queue()
 }
 
@@ -165,12 +166,12 @@ async function queueBesideAnother(): Promise<string> {
 async function queue(): Promise<string> {
   const name = `mails-${crypto.randomUUID()}`
   const queues = ash.node.queues as NonNullable<Node['queues']>
-  await queues.durable.create(name, { dead_letter_max_receives: 1 })
-  await queues.durable.send(name, name, 'first')
+  await addQueue(ash.node, name, { dead_letter_max_receives: 1 })
+  await queues.sendAnywhere(name, 'first')
   const [message] = (await queues.get(name)?.receive({ subscriberId: 'mailer' })) ?? []
   const failure = { detail: 'timeout', requeue: false }
   await queues.get(name)?.durably.reject(message?.message_id ?? '', 'mailer', failure)
-  for (const text of ['second', 'third']) await queues.durable.send(name, name, text)
+  for (const text of ['second', 'third']) await queues.sendAnywhere(name, text)
   await vi.waitFor(
     async () => expect((await oak.json(`/mgmt/v1/queues/${cluster}/${name}`)).status).toBe(200),
     WAIT,

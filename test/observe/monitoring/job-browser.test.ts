@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect, type SettingsInput } from '../../../src/index.ts'
 import { bridgedTo } from '../../../src/tools/testing/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import {
   failJobs,
   jobBrowserTests,
@@ -123,7 +124,7 @@ it('retries more jobs than one page of the search holds', async () => {
 it('pages through separate queues of one name as through one list', async () => {
   const ada = await start('ada', {})
   const bob = await start('bob', { peers: [ada.node.url] })
-  for (const { node } of [ada, bob]) node.queues?.create('apart')
+  for (const { node } of [ada, bob]) await addQueue(node, 'apart')
   const ids = ['a1', 'a2', 'b3', 'a4', 'b5', 'b6', 'b7']
   for (const messageId of ids)
     await (messageId.startsWith('a') ? ada : bob).node.submit('apart', 0, { messageId })

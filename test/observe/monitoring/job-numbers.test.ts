@@ -27,7 +27,7 @@ async function metrics(queue?: string): Promise<Record<string, number>> {
 
 describe('the metrics of a node', () => {
   it('count blocked jobs, and kept and dropped job outcomes', async () => {
-    await client.queues.create('books')
+    await client.declareQueue('books')
     const first = await client.submit('books', 1)
     const second = await client.submit('books', 2, { after: [first] })
     expect(await metrics('books')).toMatchObject({
@@ -45,7 +45,7 @@ describe('the metrics of a node', () => {
   })
 
   it('count replaced messages, and those held back by a per-key limit', async () => {
-    await client.queues.create('mails', { maxInFlightPerKey: 1 })
+    await client.declareQueue('mails', { maxInFlightPerKey: 1 })
     for (const replaceKey of ['a', 'b', 'b'])
       await client.send('mails', replaceKey, { replaceKey, fairKey: 'customer' })
     await client.call('queue_receive', 'mails', 2)

@@ -162,7 +162,7 @@ it('says which nodes were passed over, and where the view ends', async () => {
 it('keeps two requests apart that have submitted a job with one id', async () => {
   const { client, fabric, trace } = await shop({ settings: () => ({ enableDefaultQueue: true }) })
   const host = fabric.node(0)
-  await fabric.settle(client(0).queues.create('mails', { maxRetries: 0 }))
+  await fabric.settle(client(0).declareQueue('mails', { maxRetries: 0 }))
   const failed: MpregError[] = []
   const onFailed = ({ error }: { error: Error }) => void failed.push(error as MpregError)
   host.consume('mails', () => Promise.reject(new Error('bounced')), { onError() {}, onFailed })
@@ -230,7 +230,7 @@ it.each(['0.8', undefined] as const)(
       settings: (index) => ({ enableDefaultQueue: index === 0 }),
     })
     const [host, worker] = [fabric.node(0), fabric.node(2)]
-    await fabric.settle(client(0).queues.create('mails', { maxRetries: 0 }))
+    await fabric.settle(client(0).declareQueue('mails', { maxRetries: 0 }))
     worker.consume('mails', (message) => worker.call('reserve', message.payload, 20), {
       onError() {},
     })
@@ -277,7 +277,7 @@ it("gives a batch its sender's id, or else one of its own", async () => {
     settings: (index) => ({ enableDefaultQueue: index === 0 }),
   })
   const host = fabric.node(0)
-  await fabric.settle(client(0).queues.create('mails'))
+  await fabric.settle(client(0).declareQueue('mails'))
   const batches: (LogFields & { failed: string | undefined })[] = []
   const handle = async () => {
     const { traceId } = await failure(host.call('reserve', 'fig', 0))

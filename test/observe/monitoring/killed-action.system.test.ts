@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { afterEach, expect, it, vi } from 'vitest'
 import type { SettingsInput } from '../../../src/node/app/index.ts'
 import { type Actor, startActor } from '../../support/actor.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 
 interface Answer {
@@ -34,7 +35,7 @@ it('an action interrupted by a kill is completed once after the restart, as its 
   stops.push(async () => rmSync(dataDir, { recursive: true, force: true }))
   const elm = await startMonitored({ name: 'elm', clusterId: CLUSTER, enableDefaultQueue: true })
   stops.push(() => elm.stop())
-  elm.node.queues?.create('letters')
+  await addQueue(elm.node, 'letters')
   const letters = elm.node.queues?.get('letters')
   if (letters === undefined) throw new Error('elm has no queue')
   const settings: SettingsInput = {

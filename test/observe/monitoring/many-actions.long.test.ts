@@ -51,12 +51,12 @@ function sendAndLeave(url: string, headers: Record<string, string>, body: string
 }
 
 it('each action moves its own dead letter once, and has one audit record', async () => {
-  const { durable, get } = elm.node.queues as NonNullable<Node['queues']>
-  await durable.create('mails', { dead_letter_max_receives: 1 })
+  const { get, sendAnywhere } = elm.node.queues as NonNullable<Node['queues']>
+  await elm.node.declareQueue('mails', { deadLetterMaxReceives: 1 })
   const queue = get('mails')
   const ids: string[] = []
   for (let number = 0; number < ACTIONS; number++) {
-    await durable.send('mails', 'mails', { number })
+    await sendAnywhere('mails', { number })
     const [message] = (await queue?.receive({ subscriberId: 'mailer' })) ?? []
     const id = message?.message_id ?? ''
     await queue?.durably.reject(id, 'mailer', { detail: 'timeout', requeue: false })

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { createTracer, type SpanRecorder } from '../../../src/core/telemetry/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { measuredFabric } from '../../support/measured-fabric.ts'
 
 const withQueues = (index: number) => ({ enableDefaultQueue: index === 0 })
@@ -8,11 +9,11 @@ describe('messages', () => {
   it('are recorded by sender, consumer and key, with their wait and their handling', async () => {
     using world = await measuredFabric(2, withQueues)
     const { fabric } = world
-    fabric.node(0).queues?.create('mails', { fairShare: true })
+    await addQueue(fabric.node(0), 'mails', { fairShare: true })
     const shop = await world.program('shop', 1)
     await fabric.advance(2_000)
     await fabric.settle(shop.send('mails', 'hello', { fairKey: 'acme' }))
-    fabric.node(0).queues?.send('mails', 'mails', 'direct')
+    await fabric.node(0).queues?.sendAnywhere('mails', 'direct')
     await fabric.advance(3_000)
     const mailer = await world.program('mailer', 1, { release: '2.0' })
     mailer.consume('mails', () => world.sleep(1, 200))
@@ -35,7 +36,7 @@ describe('messages', () => {
   it('that expire or are refused are losses, and a filling queue is a resource', async () => {
     using world = await measuredFabric(1, withQueues)
     const { fabric } = world
-    fabric.node(0).queues?.create('codes', { maxSize: 2, messageTtlSeconds: 15 })
+    await addQueue(fabric.node(0), 'codes', { maxSize: 2, messageTtlSeconds: 15 })
     const shop = await world.program('shop', 0)
     await fabric.settle(Promise.allSettled([1, 2, 3].map((code) => shop.send('codes', code))))
     await fabric.advance(20_000)
@@ -52,7 +53,7 @@ describe('messages', () => {
   it('that take down their consumers are failures that name the message', async () => {
     using world = await measuredFabric(1, withQueues)
     const { fabric } = world
-    fabric.node(0).queues?.create('images', { maxRetries: 15, defaultVisibilityTimeoutSeconds: 2 })
+    await addQueue(fabric.node(0), 'images', { maxRetries: 15, defaultVisibilityTimeoutSeconds: 2 })
     await fabric.settle(fabric.node(0).send('images', 1, { messageId: 'image-666' }))
     for (let worker = 0; worker < 3; worker++) {
       // A consumer that takes a message and is never heard of again looks like one that died.
@@ -97,7 +98,7 @@ describe('the call graph', () => {
     using world = await measuredFabric(2, withQueues)
     const { fabric } = world
     const [front, back] = [fabric.node(0), fabric.node(1)]
-    front.queues?.create('receipts')
+    await addQueue(front, 'receipts')
     fabric.register(1, 'tax', () => world.sleep(1, 300))
     fabric.register(0, 'checkout', async () => {
       await world.sleep(0, 50)
@@ -133,7 +134,7 @@ describe('the call graph', () => {
     using world = await measuredFabric(1, withQueues)
     const { fabric } = world
     const node = fabric.node(0)
-    node.queues?.create('jobs')
+    await addQueue(node, 'jobs')
     fabric.register(0, 'leaf', () => 1)
     fabric.register(0, 'starter', async () => {
       void world.sleep(0, 3_000).then(() => node.call('leaf'))
@@ -194,7 +195,7 @@ it("runs a handler in its sender's trace, without defeating deduplication", asyn
     node: () => 'client',
     recorder: () => recorder,
   })
-  fabric.node(0).queues?.create('mails', { enableDeduplication: true })
+  await addQueue(fabric.node(0), 'mails', { enableDeduplication: true })
   const shop = await world.program('shop', 0, { tracer })
   await fabric.settle(shop.send('mails', 'hello'))
   await expect(fabric.settle(shop.send('mails', 'hello'))).rejects.toThrow('Duplicate')
@@ -227,7 +228,7 @@ it('gives the spans of messages the attributes that OpenTelemetry requires', asy
   const tracer = createTracer({ clock, node: () => 'client', recorder: () => recorder })
   const shop = await world.program('shop', 0, { tracer })
   for (const queue of ['mails', 'rows']) {
-    fabric.node(0).queues?.create(queue)
+    await addQueue(fabric.node(0), queue)
     await fabric.settle(Promise.all([shop.send(queue, 1), shop.send(queue, 2)]))
   }
   shop.consume('mails', () => Promise.reject(new RangeError('no such address')))

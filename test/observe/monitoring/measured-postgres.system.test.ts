@@ -28,7 +28,7 @@ it.runIf(isPostgresNeeded)(
     const cellOf = (operation: string) =>
       rows().find(({ labels, name }) => name === 'mails' && labels.operation === operation)?.cell
 
-    await node.anywhere.queues.create('mails', { retryBackoffSeconds: 0 })
+    await node.declareQueue('mails', { retryBackoffSeconds: 0 })
     const failOnce = ({ attempt }: { readonly attempt: number }): void => {
       if (attempt === 1) throw new Error('the server is busy')
     }

@@ -8,6 +8,7 @@ import {
 } from '../../../src/core/wire/index.ts'
 import { type Client, connect } from '../../../src/index.ts'
 import { waitUntil } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
 
 let front: MonitoredNode
@@ -29,7 +30,7 @@ beforeAll(async () => {
       throw new Error('the card was declined')
     })
   })
-  front.node.queues?.create('receipts')
+  await addQueue(front.node, 'receipts')
   client = await connect(front.node.url)
   client.consume('receipts', () => client.call('tax'))
   for (const node of [front, back]) {

@@ -2,6 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import type { Alert } from '../../../src/core/wire/index.ts'
 import { waitUntil } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
 import { httpSink } from './http-sink.ts'
@@ -42,7 +43,7 @@ it('reports a full queue on every health path, as an alert and to a channel, whi
     )
   expect(await statuses(monitored)).toEqual(new Set(['healthy']))
 
-  node.queues?.create('mails', { maxSize: 2 })
+  await addQueue(node, 'mails', { maxSize: 2 })
   for (const mail of [1, 2, 3]) await node.send('mails', mail).catch(() => {})
   const alert = await waitUntil('a critical alert', async () =>
     (await queueAlerts()).find(({ severity }) => severity === 'critical'),

@@ -2,6 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import type { Alert } from '../../../src/core/wire/index.ts'
 import { waitUntil } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 import { httpSink } from './http-sink.ts'
 import { createTimeLapse } from './time-lapse.ts'
@@ -35,7 +36,7 @@ it("lists another node's problem as an alert, and sends it only with `problems: 
       ({ metric_name: metric }: Alert) => metric === 'queue_full',
     )
 
-  node.queues?.create('mails', { maxSize: 2 })
+  await addQueue(node, 'mails', { maxSize: 2 })
   for (const mail of [1, 2, 3]) await node.send('mails', mail).catch(() => {})
   const alert = await waitUntil('the alert', listed)
   await waitUntil('the webhook', async () => allSink.posted.find(isOfQueue))

@@ -8,6 +8,7 @@ import type { NodeQueues } from '../../../src/node/app/index.ts'
 import { definitions } from '../../../src/node/host/systems/definitions.ts'
 import { metricSections } from '../../../src/observe/http-api/prometheus/catalogue.ts'
 import { bridgedTo, waitUntil } from '../../../src/testing.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
 import { declaredNumbers } from './number-declared.ts'
 import { numbersOf } from './number-leaves.ts'
@@ -61,35 +62,35 @@ describe('the queue metrics of a node', () => {
     (await queues().get(name)?.receive({ subscriberId: 'w', max })) ?? []
 
   const events: Readonly<Record<QueueEvent, () => unknown>> = {
-    'queues are made'() {
-      queues().create('jobs', {
+    async 'queues are made'() {
+      await addQueue(node.node, 'jobs', {
         max_size: 3,
         max_retries: 1,
         max_in_flight: 1,
         dead_letters_max: 1,
         enable_deduplication: true,
       })
-      queues().create('brief', { message_ttl_seconds: 0.02 })
+      await addQueue(node.node, 'brief', { message_ttl_seconds: 0.02 })
     },
     async sends() {
       for (let n = 0; n < 3; n++) await node.node.call('queue_send', 'jobs', { n })
     },
-    'refused sends'() {
-      queues().send('jobs', 'jobs', { n: 2 })
-      queues().send('jobs', 'jobs', { n: 3 })
+    async 'refused sends'() {
+      await queues().sendAnywhere('jobs', { n: 2 })
+      await queues().sendAnywhere('jobs', { n: 3 })
     },
     'a receiver waits'() {
       void queues().get('brief')?.receive({ subscriberId: 'w', waitSeconds: 15 })
     },
-    expiry() {
-      queues().send('brief', 'later', 1, 'at_least_once', { delay_seconds: 1 })
+    async expiry() {
+      await queues().sendAnywhere('brief', 1, { topic: 'later', options: { delay_seconds: 1 } })
     },
     async processing() {
       const [message] = await take()
       await new Promise((resolve) => setTimeout(resolve, 20))
-      queues()
+      await queues()
         .get('jobs')
-        ?.acknowledge(message?.message_id ?? '', 'w')
+        ?.durably.acknowledge(message?.message_id ?? '', 'w')
     },
     'deliveries pause': () => take(2),
     async failures() {
@@ -97,24 +98,24 @@ describe('the queue metrics of a node', () => {
       await node.node.call('queue_dead_letters', 'jobs')
       // Rejects the message in flight and then the other one, each twice.
       const inFlight = async () => ((await take())[0] ?? { message_id: '' }).message_id
-      for (const id of flown) jobs?.reject(id, 'w', {})
-      for (let i = 0; i < 3; i++) jobs?.reject(await inFlight(), 'w', {})
+      for (const id of flown) await jobs?.durably.reject(id, 'w', {})
+      for (let i = 0; i < 3; i++) await jobs?.durably.reject(await inFlight(), 'w', {})
     },
-    redrive: () => queues().get('jobs')?.redrive(),
+    redrive: () => queues().get('jobs')?.durably.redrive(),
     'subscription to a queue': () =>
       queues()
         .get('jobs')
         ?.subscribe({ subscriberId: 's', topicPattern: 'nothing', deliver: () => {} }),
-    'publication to a queue'() {
-      queues().routeTopic('user.#', 'jobs')
+    async 'publication to a queue'() {
+      await node.node.anywhere.queues.routeTopic('user.#', 'jobs')
       node.node.publish('user.new', 1)
     },
-    'queue of a peer': () => far().create('far', { max_size: 1 }),
+    'queue of a peer': () => addQueue(peer.node, 'far', { max_size: 1 }),
     async 'sends to the peer'() {
       for (let n = 0; n < 2; n++) await queues().sendAnywhere('far', n)
     },
     async 'sends of the peer'() {
-      queues().create('open', { max_size: 1 })
+      await addQueue(node.node, 'open', { max_size: 1 })
       await waitUntil('the peer has heard', () => far().discover('open').length === 1)
       for (let n = 0; n < 2; n++) await far().sendAnywhere('open', n)
     },

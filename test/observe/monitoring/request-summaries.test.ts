@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { type CallSpan, traceRows, traceRowTitle } from '../../../src/core/wire/index.ts'
 import { waterfallText } from '../../../src/tools/cli/trace-jobs.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { serve } from '../../support/http-server.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 
@@ -15,7 +16,7 @@ async function traceOfImport(defaults: '0.7' | '0.8') {
   const monitored = await startMonitored({ defaults, enableDefaultQueue: true })
   const { node } = monitored
   onTestFinished(() => node.stop())
-  node.queues?.create('imports')
+  await addQueue(node, 'imports')
   node.consume('imports', async () => {
     await (await fetch(`${url}/secret`, { method: 'POST', body: 'secret' })).text()
     for (let n = 0; n < 60; n++)

@@ -1,6 +1,7 @@
 /** Tests undoing a change through a node that had nothing to do with it. */
 import { afterEach, expect, it, vi } from 'vitest'
 import type { SettingsInput } from '../../../src/node/app/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
 
@@ -37,7 +38,7 @@ it('an undo needs no mgmt_enabled if the change did not need it', async () => {
 it('an undo runs once on the node that owns the subject, and the audit record says so', async () => {
   const oak = await start('oak')
   const elm = await start('elm', { peers: [oak.node.url] })
-  await elm.node.queues?.create('mails')
+  await addQueue(elm.node, 'mails')
   const post = async (path: string, body: object = {}) =>
     oak.json(`/mgmt/v1/${path}`, {
       method: 'POST',

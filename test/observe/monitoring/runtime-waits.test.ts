@@ -25,6 +25,7 @@ import { diagnose } from '../../../src/observe/diagnosis/doctor/diagnose.ts'
 import { chainOf } from '../../../src/observe/diagnosis/index.ts'
 import { WaitGraph } from '../../../src/observe/diagnosis/waits/wait-graph.ts'
 import { waterfallText } from '../../../src/tools/cli/trace-jobs.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { serve } from '../../support/http-server.ts'
 import { answer, ask, certificate, host, ignore, startPeer } from '../sockets/peers.ts'
 import { PATIENCE, requestsIn, startExplaining } from './explained-work.ts'
@@ -311,7 +312,7 @@ it("keeps lines and phases in a handler's report and in folded rows, only for op
   const { url } = await serve(({ method }, response) =>
     response.writeHead(method === 'GET' ? 200 : 503).end(),
   )
-  node.queues?.create('imports')
+  await addQueue(node, 'imports')
   node.consume('imports', async () => {
     const send = (method: string) => answerOf(http.request(url, { method, agent: false }).end())
     for (let n = 0; n < 3; n++) await send('PUT')

@@ -79,7 +79,7 @@ it('still links a job to its sender if they have different trace ids', async () 
     ...{ defaults: '0.7', storeEvidence: true },
     enableDefaultQueue: true,
   })
-  await fabric.settle(client(0).queues.create('mails', { maxRetries: 0 }))
+  await fabric.settle(client(0).declareQueue('mails', { maxRetries: 0 }))
   const host = fabric.node(0)
   host.consume('mails', () => Promise.reject(new Error('bounced')), { onError() {} })
   fabric.register(0, 'checkout', async () => {

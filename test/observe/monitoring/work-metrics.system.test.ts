@@ -1,6 +1,7 @@
 /** Tests that the Prometheus series of functions, handlers and resources follow real work. */
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../src/client-node.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { serve } from '../../support/http-server.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 import { createTimeLapse } from './time-lapse.ts'
@@ -51,8 +52,8 @@ it('exposes measured work by function, queue and resource', async () => {
   await expect(client.call('quote', 'now')).rejects.toThrow()
   await expect(client.callWith({ timeoutMs: 200 }, 'quote', 'late')).rejects.toThrow()
   late.resolve()
-  node.queues?.create('mails')
-  node.queues?.create('idle', { maxSize: 2 })
+  await addQueue(node, 'mails')
+  await addQueue(node, 'idle', { maxSize: 2 })
   await node.send('idle', 1)
   await node.send('mails', 1)
   node.consume('mails', () => Promise.reject(new Error('no server')))

@@ -5,7 +5,6 @@ import { text as textOf } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
 import { sharedCounter } from '../../../examples/shared-counter.ts'
-import type { Node } from '../../../src/node/app/index.ts'
 import { Console } from '../../../src/tools/cli/console/console.ts'
 import { converse } from '../../../src/tools/cli/console/prompt.ts'
 import { MonitorClient } from '../../../src/tools/cli/monitoring/client.ts'
@@ -27,8 +26,7 @@ beforeAll(async () => {
     enableDefaultQueue: true,
   }
   oak = await startMonitored(settings, () => {}, { systems: [sharedCounter] })
-  const { durable } = oak.node.queues as NonNullable<Node['queues']>
-  await durable.create('mails')
+  await oak.node.declareQueue('mails')
   return () => oak.stop()
 })
 

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { createNode, type Node, type NodeQueues } from '../../../src/node/app/index.ts'
+import { addQueue } from '../../support/add-queue.ts'
 import { endLeftovers, mpreg, startMpreg } from '../../support/run-mpreg.ts'
 
 describe('a message whose send got no reply', () => {
@@ -109,14 +110,14 @@ describe('a message whose output reader has exited', () => {
     })
     await node.start()
     const queues = node.queues as NodeQueues
-    queues.create('orders')
+    await addQueue(node, 'orders')
     const receiving = startMpreg(['queue', 'receive', 'orders', '--wait', '10'], {
       MPREG_URL: node.url,
     })
     receiving.process.stdout?.destroy()
     while (queues.get('orders')?.statistics().waiting_receivers !== 1)
       await new Promise((resolve) => setTimeout(resolve, 20))
-    queues.send('orders', 't', 1)
+    await queues.sendAnywhere('orders', 1, { topic: 't' })
     expect(await receiving.finished).toMatchObject({ code: 1 })
     expect(queues.get('orders')?.statistics()).toMatchObject({
       messages_acknowledged: 0,
@@ -139,12 +140,12 @@ describe('a message acknowledged too late', () => {
     // Acknowledging the message first has the same effect as an expired visibility timeout.
     node.use({
       before({ fun }) {
-        if (fun === 'queue_ack') queues.get('orders')?.acknowledge(message_id, 'cli')
+        if (fun === 'queue_ack') void queues.get('orders')?.durably.acknowledge(message_id, 'cli')
       },
     })
     await node.start()
-    queues.create('orders')
-    message_id = queues.send('orders', 't', 1).message_id
+    await addQueue(node, 'orders')
+    message_id = (await queues.sendAnywhere('orders', 1, { topic: 't' })).message_id
     const { code, stderr, stdout } = await mpreg(['queue', 'receive', 'orders'], {
       MPREG_URL: node.url,
     })
@@ -162,8 +163,8 @@ describe('the list of queues', () => {
     const node = await createNode({ port: 0, enableDefaultQueue: true, logLevel: 'CRITICAL' })
     await node.start()
     const queues = node.queues as NodeQueues
-    queues.create('orders')
-    for (const n of [1, 2, 3]) queues.send('orders', 'orders', n)
+    await addQueue(node, 'orders')
+    for (const n of [1, 2, 3]) await queues.sendAnywhere('orders', n)
     await node.call('queue_receive', 'orders')
     const settings = { port: 0, enableDefaultQueue: true, peers: [node.url], name: 'other' }
     const other = await createNode({ ...settings, logLevel: 'CRITICAL' })
@@ -194,8 +195,8 @@ describe('purging a queue', () => {
     })
     await node.start()
     const queues = node.queues as NodeQueues
-    queues.create('orders')
-    for (const n of [1, 2]) queues.send('orders', 't', n)
+    await addQueue(node, 'orders')
+    for (const n of [1, 2]) await queues.sendAnywhere('orders', n, { topic: 't' })
     const purge = (...more: string[]) =>
       mpreg(['queue', 'purge', 'orders', ...more], { MPREG_URL: node.url })
     const refused = await purge()
@@ -269,8 +270,8 @@ describe('a message that a cluster does not agree to', () => {
     })
     await node.start()
     const queues = node.queues as NodeQueues
-    queues.create('prices', { max_size: 1 })
-    queues.send('prices', 't', 1)
+    await addQueue(node, 'prices', { max_size: 1 })
+    await queues.sendAnywhere('prices', 1, { topic: 't' })
     const env = { MPREG_URL: node.url }
     const { code, stderr, stdout } = await mpreg(
       ['queue', 'send', 'prices', '2', '--clusters', 'lyon', '--quorum', '1'],

@@ -34,7 +34,6 @@ const TEXTS = {
   queue_paused: () => 'Queue is paused, and stores no fire_and_forget messages',
   queue_closed: () => 'Queue is closed',
   queue_not_found: (queue: string) => `Queue ${queue} does not exist`,
-  id_being_stored: () => 'A message of this id is being stored; await that',
   id_taken: idTakenText,
   node_stopping: () => 'the node is stopping',
   /** The storage reported an error. The message may have been stored in spite of it. */
@@ -57,7 +56,6 @@ const CODES: Record<QueueRefusalCode, true> = {
   queue_paused: true,
   queue_closed: true,
   queue_not_found: true,
-  id_being_stored: true,
   id_taken: true,
   node_stopping: true,
   storage_failed: true,

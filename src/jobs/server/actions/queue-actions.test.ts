@@ -44,7 +44,7 @@ function pair() {
       } as const
       const queue = get(name)
       if (deadLetter !== undefined) await queue.operations.addLetter(sent, deadLetter)
-      else await queue.durably.send(topic, sent.payload, guarantee, options, messageId)
+      else await queue.sendDurably(topic, sent.payload, guarantee, options, messageId)
       return { error_message: null }
     },
   } as Partial<FabricQueues> as FabricQueues

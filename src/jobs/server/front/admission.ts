@@ -31,7 +31,6 @@ import { OrderedLines } from './encryption/ordered-lines.ts'
 import type { Admitted, Intake, LookedUp, MaybePromise, OutgoingMessage, Send } from './intake.ts'
 import { isJob } from './jobs/job-store.ts'
 import { rawOf } from './message-format.ts'
-import type { BlockingEngine } from './queue-engine.ts'
 import type { QueueState } from './queue-state.ts'
 import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from './room.ts'
 import { sendResult } from './send-result.ts'
@@ -124,23 +123,10 @@ export class Admission {
       !this.#needsLookUp(send) &&
       !this.#dependsOnArrivals(send, NOTHING_FOUND)
     )
-      return this.#decide(send, NOTHING_FOUND, this.#intake)
+      return this.#decide(send, NOTHING_FOUND)
     return new Promise((answer) => {
       if (this.#waitingSends.push({ send, answer }) === 1) void this.#decideWaitingSends()
     })
-  }
-
-  /**
-   * Sends a message, and blocks the process until it is stored. It therefore cannot wait for other
-   * messages that are being stored.
-   */
-  sendNow(given: Send, blocking: BlockingEngine): QueueSendResult {
-    const send = encryptSend(this.#state, given)
-    if (send instanceof EncryptionError) return this.#refuseWithoutKey(given, send)
-    const { repeatKey } = send
-    if (repeatKey !== undefined && this.#state.sends.arriving(repeatKey) !== undefined)
-      return this.#state.refused(this.#idOf(send), queueRefusal('id_being_stored'))
-    return this.#decide(send, NOTHING_FOUND, blocking) as QueueSendResult
   }
 
   /** Returns why a send would be refused for its content or for lack of room. It stores nothing. */
@@ -170,7 +156,7 @@ export class Admission {
     return answers.some(isThenable) ? Promise.all(answers) : (answers as QueueSendResult[])
   }
 
-  #decide(send: Send, found: LookedUp, engine: Pick<Intake, 'add'>): Answer {
+  #decide(send: Send, found: LookedUp): Answer {
     const { deduplication, gate, isClosed, sends } = this.#state
     const { fingerprint, isRelease, repeatKey } = send
     if (found.earlier?.isRepeated === true) return this.#state.repeated(found.earlier.id)
@@ -191,7 +177,9 @@ export class Admission {
     if (!isStored && gate.is('paused')) return this.#refuse(send, queueRefusal('queue_paused'))
 
     const admitted = this.#admitted(send, noRoom)
-    const answer = isStored ? engine.add(admitted) : deliverAtOnce(this.#state, admitted.message)
+    const answer = isStored
+      ? this.#intake.add(admitted)
+      : deliverAtOnce(this.#state, admitted.message)
     return isStored && this.#intake.recognisesSends ? answer : this.#remember(admitted, answer)
   }
 
@@ -331,7 +319,7 @@ export class Admission {
         for (const { answer, send } of round) {
           const facts = found[decided] ?? NOTHING_FOUND
           if (decided > 0 && mayWait && this.#dependsOnArrivals(send, facts)) break
-          answer(this.#decide(send, facts, this.#intake))
+          answer(this.#decide(send, facts))
           decided++
         }
       } catch (error) {

@@ -36,7 +36,7 @@ function house(change: (storage: LocalQueueStorage) => Kept = (storage) => stora
 
 /** Without room in the node's memory: every message comes back from the store. */
 function crowded(storage: LocalQueueStorage): Kept {
-  const { now, queues } = storage
+  const { queues } = storage
   return {
     ...storage,
     queues: {
@@ -47,13 +47,6 @@ function crowded(storage: LocalQueueStorage): Kept {
           queue,
           messages.map((message) => ({ ...message, keep: false })),
         ),
-    },
-    now: {
-      ...now,
-      queues: {
-        ...now.queues,
-        add: (queue, message) => now.queues.add(queue, { ...message, keep: false }),
-      },
     },
   }
 }
@@ -76,14 +69,14 @@ describe('a durable queue', () => {
       payload: '1',
       options: {},
     } as const
-    before.schedule('jobs', { ...hourly, delivery_guarantee: 'at_least_once' })
+    before.local.schedule('jobs', { ...hourly, delivery_guarantee: 'at_least_once' })
     before.shareTopic(
       'order.#',
       'jobs',
       { strategy: 'load_balanced', priority: 0, weight: 2 },
       'broadcast',
     )
-    before.send(
+    await before.sendDurably(
       'jobs',
       'order.1',
       new RawJson('{"price":1.0,"big":9223372036854775808}'),
@@ -93,7 +86,7 @@ describe('a durable queue', () => {
         max_retries: 9,
       },
     )
-    before.send('jobs', 'order.2', 'urgent', 'at_least_once', { priority: 5 })
+    await before.sendDurably('jobs', 'order.2', 'urgent', 'at_least_once', { priority: 5 })
     before.close()
     const after = start()
     expect(after.info('jobs')).toMatchObject({
@@ -116,11 +109,11 @@ describe('a durable queue', () => {
     const { env, start } = house()
     const before = start()
     before.create('short', { message_ttl_seconds: 10 })
-    before.send('short', 't', 'expires')
-    before.send('jobs', 't', 'done')
-    before.send('gone', 't', 'deleted')
+    await before.sendDurably('short', 't', 'expires')
+    await before.sendDurably('jobs', 't', 'done')
+    await before.sendDurably('gone', 't', 'deleted')
     const [done] = await receive(before.get('jobs'))
-    expect(before.get('jobs')?.acknowledge(done?.message_id ?? '', 'w')).toBe(true)
+    expect(await before.get('jobs')?.durably.acknowledge(done?.message_id ?? '', 'w')).toBe(true)
     before.routeTopic('a', 'jobs')
     before.unrouteTopic('a', 'jobs')
     before.remove('gone')
@@ -149,7 +142,7 @@ describe('a durable queue', () => {
     const { env, start } = house()
     let queues = start()
     queues.create('jobs', { max_retries: 1, message_ttl_seconds: 30 })
-    queues.send('jobs', 't', 'poison')
+    await queues.sendDurably('jobs', 't', 'poison')
     for (const attempt of [1, 2]) {
       expect(await receive(queues.get('jobs'))).toMatchObject([{ attempt }])
       // The node is killed while the consumer works.
@@ -169,7 +162,7 @@ describe('a durable queue', () => {
       },
     ])
     await env.advance(60_000)
-    expect(queues.get('jobs')?.redrive()).toBe(1)
+    expect(await queues.get('jobs')?.durably.redrive()).toBe(1)
     queues.close()
     queues = start()
     expect(queues.get('jobs')?.deadLetters()).toEqual([])
@@ -189,7 +182,8 @@ describe('a durable queue', () => {
     })
     let queues = start()
     queues.create('jobs', { max_retries: 2 })
-    for (const payload of ['fine', 'poison', 'later']) queues.send('jobs', 't', payload)
+    for (const payload of ['fine', 'poison', 'later'])
+      await queues.sendDurably('jobs', 't', payload)
     const delivered: string[] = []
     function deliver({ payload }: ReceivedQueueMessage): unknown {
       if (!isAlive) return new Promise(() => {})
@@ -221,7 +215,7 @@ describe('a durable queue', () => {
     ] as const) {
       queues.close()
       queues = start()
-      if (isPaused) queues.send('jobs', 't', 1)
+      if (isPaused) await queues.sendDurably('jobs', 't', 1)
       expect(queues.info('jobs')?.paused).toBe(isPaused)
       expect(await payloads(queues.get('jobs'))).toEqual(got)
       await queues.get('jobs')?.resume()
@@ -236,11 +230,11 @@ describe('a durable queue', () => {
     const before = start()
     before.create('jobs', { queue_type: 'priority', max_size: 1_204 })
     const queue = before.get('jobs') as Queue
-    before.send('jobs', 't', 'in flight')
+    await before.sendDurably('jobs', 't', 'in flight')
     const [{ message_id: taken } = { message_id: '' }] = await receive(queue)
-    before.send('jobs', 't', 'later', 'at_least_once', { delay_seconds: 60 })
-    for (let n = 0; n < 1_200; n++) before.send('jobs', 't', n)
-    before.send('jobs', 't', 'urgent', 'at_least_once', { priority: 1 })
+    await before.sendDurably('jobs', 't', 'later', 'at_least_once', { delay_seconds: 60 })
+    for (let n = 0; n < 1_200; n++) await before.sendDurably('jobs', 't', n)
+    await before.sendDurably('jobs', 't', 'urgent', 'at_least_once', { priority: 1 })
     const shown = await queue.peek(3)
     expect(
       shown.map(({ attempts, payload, ready_at }) => [payload.text, attempts, ready_at]),
@@ -260,9 +254,9 @@ describe('a durable queue', () => {
     expect(await queue.peek(10)).toEqual([])
     expect(queue.statistics()).toMatchObject({ current_queue_size: 0, current_in_flight_count: 1 })
     expect(await queue.purge()).toBe(0)
-    before.send('jobs', 't', 'new')
+    await before.sendDurably('jobs', 't', 'new')
     expect(await payloads(queue)).toEqual(['"new"'])
-    queue.acknowledge(taken, 'w')
+    await queue.durably.acknowledge(taken, 'w')
     await env.advance(61_000)
     before.close()
     expect((await start().get('jobs')?.peek(10))?.map(({ payload }) => payload.text)).toEqual([
@@ -278,9 +272,9 @@ describe('a durable queue', () => {
     for (let times = 0; times < 2; times++) {
       before.create('jobs')
       expect(before.info('jobs')).toMatchObject({ paused: false, topic_routes: [], schedules: [] })
-      before.send('jobs', 't', 'mine', 'at_least_once', {}, 'id')
+      await before.sendDurably('jobs', 't', 'mine', 'at_least_once', {}, 'id')
       expect(await payloads(before.get('jobs'))).toEqual(['"mine"'])
-      before.schedule('jobs', schedule as ScheduleInit)
+      before.local.schedule('jobs', schedule as ScheduleInit)
       before.shareTopic('a', 'jobs', { strategy: 'round_robin', priority: 0, weight: 2 })
       void before.get('jobs')?.pause()
       before.remove('jobs')
@@ -290,7 +284,7 @@ describe('a durable queue', () => {
     before.close()
     const after = start()
     expect(after.info('jobs')).toMatchObject({ paused: false, schedules: [], shared_routes: [] })
-    after.send('jobs', 't', 'mine', 'at_least_once', {}, 'id')
+    await after.sendDurably('jobs', 't', 'mine', 'at_least_once', {}, 'id')
     expect(await payloads(after.get('jobs'))).toEqual(['"mine"'])
   })
 
@@ -298,9 +292,9 @@ describe('a durable queue', () => {
     const { start } = house()
     let queues = start()
     queues.create('jobs', { max_retries: 0, dead_letters_max: 2 })
-    for (const text of ['a', 'b', 'c', 'd']) queues.send('jobs', 't', text)
+    for (const text of ['a', 'b', 'c', 'd']) await queues.sendDurably('jobs', 't', text)
     for (const { message_id } of await receive(queues.get('jobs')))
-      queues.get('jobs')?.reject(message_id, 'w', {})
+      await queues.get('jobs')?.durably.reject(message_id, 'w', {})
     const letters = () =>
       queues
         .get('jobs')
@@ -318,23 +312,23 @@ describe('a durable queue', () => {
     const { env, start } = house()
     const before = start()
     before.create('jobs', { enable_deduplication: true, deduplication_window_seconds: 10 })
-    before.send('jobs', 't', 'same', 'at_least_once', { delay_seconds: 5 })
+    await before.sendDurably('jobs', 't', 'same', 'at_least_once', { delay_seconds: 5 })
     before.close()
     const after = start()
-    expect(after.send('jobs', 't', 'same').error_message).toContain('Duplicate')
+    expect((await after.sendDurably('jobs', 't', 'same')).error_message).toContain('Duplicate')
     expect(await payloads(after.get('jobs'))).toEqual([])
     await env.advance(5_000)
     expect(await payloads(after.get('jobs'))).toEqual(['"same"'])
     await env.advance(5_000)
-    expect(after.send('jobs', 't', 'same').success).toBe(true)
+    expect((await after.sendDurably('jobs', 't', 'same')).success).toBe(true)
   })
 
   it('has only some of its messages in memory, and hands all of them out in order', async () => {
     const { env, start } = house()
     const queues = start()
     queues.create('jobs', { queue_type: 'priority' })
-    for (let n = 0; n < 1_500; n++) queues.send('jobs', 't', n)
-    queues.send('jobs', 't', 'urgent', 'at_least_once', { priority: 1 })
+    for (let n = 0; n < 1_500; n++) await queues.sendDurably('jobs', 't', n)
+    await queues.sendDurably('jobs', 't', 'urgent', 'at_least_once', { priority: 1 })
     expect(queues.get('jobs')?.statistics().current_queue_size).toBe(1_501)
     const got: string[] = []
     queues.get('jobs')?.subscribe({
@@ -355,19 +349,19 @@ describe('a durable queue', () => {
     const before = start()
     before.create('jobs')
     const send = (queues: Queues, payload: unknown, order_key: string) =>
-      queues.send('jobs', 't', payload, 'at_least_once', { order_key })
-    for (let n = 0; n < 3_000; n++) send(before, n, 'long')
+      queues.sendDurably('jobs', 't', payload, 'at_least_once', { order_key })
+    for (let n = 0; n < 3_000; n++) await send(before, n, 'long')
     expect(await payloads(before.get('jobs'))).toEqual(['0'])
     const held = before.get('jobs')?.statistics().current_queue_size
     expect(held).toBe(2_999)
     before.close()
     const after = start()
-    send(after, 'other', 'short')
+    await send(after, 'other', 'short')
     for (let n = 0; n < 2_600; n++) {
       const [first, ...others] = await receive(after.get('jobs'))
       expect(first?.payload.text).toBe(String(n))
       for (const { message_id } of [first, ...others] as ReceivedQueueMessage[])
-        after.get('jobs')?.acknowledge(message_id, 'w')
+        await after.get('jobs')?.durably.acknowledge(message_id, 'w')
     }
     expect(after.get('jobs')?.statistics().messages_acknowledged).toBe(2_601)
   })
@@ -377,7 +371,7 @@ describe('a durable queue', () => {
     const before = start()
     before.create('jobs', { queue_type: 'priority' })
     for (const [n, priority] of [0, 2, 1].entries())
-      before.send('jobs', 't', n, 'at_least_once', { priority })
+      await before.sendDurably('jobs', 't', n, 'at_least_once', { priority })
     before.close()
     const after = start()
     expect(await payloads(after.get('jobs'), 1)).toEqual(['1'])
@@ -388,14 +382,14 @@ describe('a durable queue', () => {
     const { env, start } = house(crowded)
     const queues = start()
     queues.create('jobs', { max_size: 3, message_ttl_seconds: 10 })
-    for (let n = 0; n < 3; n++) queues.send('jobs', 't', n)
-    expect(queues.send('jobs', 't', 3).error_message).toContain('capacity')
+    for (let n = 0; n < 3; n++) await queues.sendDurably('jobs', 't', n)
+    expect((await queues.sendDurably('jobs', 't', 3)).error_message).toContain('capacity')
     await env.advance(11_500)
     expect(queues.get('jobs')?.statistics()).toMatchObject({
       current_queue_size: 0,
       messages_expired: 3,
     })
-    expect(queues.send('jobs', 't', 3).success).toBe(true)
+    expect((await queues.sendDurably('jobs', 't', 3)).success).toBe(true)
   })
 
   it.each([
@@ -410,12 +404,12 @@ describe('a durable queue', () => {
         const first = start()
         first.create('jobs', { message_ttl_seconds: 600 })
         const send = (payload: string, delay_seconds = 0) =>
-          first.durable.send('jobs', 't', payload, 'at_least_once', { delay_seconds })
+          first.sendDurably('jobs', 't', payload, 'at_least_once', { delay_seconds })
         const taken = async (queues: Queues) => {
           await env.advance(0)
           const messages = await receive(queues.get('jobs'))
           for (const { message_id } of messages)
-            await queues.durable.get('jobs')?.acknowledge(message_id, 'w')
+            await queues.get('jobs')?.durably.acknowledge(message_id, 'w')
           return messages.map(({ payload }) => payload.parse())
         }
         await send('early')
@@ -446,7 +440,7 @@ describe('a durable queue', () => {
     env.shiftWall(7_200)
     const before = start()
     before.create('jobs')
-    await before.durable.send('jobs', 't', 'late', 'at_least_once', { delay_seconds: 2 })
+    await before.sendDurably('jobs', 't', 'late', 'at_least_once', { delay_seconds: 2 })
     before.close()
     env.shiftWall(-7_200)
     const after = start()
@@ -458,7 +452,7 @@ describe('a durable queue', () => {
     const full = new StorageError('storage_full', 'the disk is full')
     let isFull = false
     const { env, start } = house((storage) => {
-      const { now, queues } = storage
+      const { queues } = storage
       function unlessFull<T>(run: () => T): T {
         if (isFull) throw full
         return run()
@@ -470,34 +464,26 @@ describe('a durable queue', () => {
           add: async (...args) => unlessFull(() => queues.add(...args)),
           change: async (...args) => unlessFull(() => queues.change(...args)),
         },
-        now: {
-          ...now,
-          queues: { ...now.queues, add: (...args) => unlessFull(() => now.queues.add(...args)) },
-        },
       }
     })
     const queues = start()
     queues.create('jobs', { enable_deduplication: true })
-    expect(await queues.durable.send('jobs', 't', 'a')).toMatchObject({
+    expect(await queues.sendDurably('jobs', 't', 'a')).toMatchObject({
       success: true,
       error_message: null,
     })
     isFull = true
-    expect(await queues.durable.send('jobs', 't', 'b')).toMatchObject({
-      success: false,
-      error_message: 'StorageError: the disk is full',
-    })
-    expect(queues.send('jobs', 't', 'b')).toMatchObject({
+    expect(await queues.sendDurably('jobs', 't', 'b')).toMatchObject({
       success: false,
       error_message: 'StorageError: the disk is full',
     })
     const [a] = await receive(queues.get('jobs'))
     const id = a?.message_id ?? ''
-    await expect(queues.durable.get('jobs')?.acknowledge(id, 'w')).rejects.toBe(full)
+    await expect(queues.get('jobs')?.durably.acknowledge(id, 'w')).rejects.toBe(full)
     isFull = false
     // It was done, and is written as soon as that is possible.
     await env.advance(1_000)
-    expect(await queues.durable.send('jobs', 't', 'b')).toMatchObject({ success: true })
+    expect(await queues.sendDurably('jobs', 't', 'b')).toMatchObject({ success: true })
     queues.close()
     expect(await payloads(start().get('jobs'))).toEqual(['"b"'])
   })
@@ -622,7 +608,7 @@ describe('a durable queue', () => {
             order_key: step.key,
           }
           seen.push(
-            (await queue.durably.send(`${index}`, new RawJson('1'), 'at_least_once', options))
+            (await queue.sendDurably(`${index}`, new RawJson('1'), 'at_least_once', options))
               .error_message,
           )
         } else if (step.do === 'receive') {

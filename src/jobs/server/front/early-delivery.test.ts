@@ -52,7 +52,7 @@ function slowDisk(given: Partial<QueueConfig> = {}) {
     answers,
     open,
     async send(text: string, options: QueueSendOptions = {}): Promise<void> {
-      const sent = queue.durably.send('t', new RawJson(text), 'at_least_once', options)
+      const sent = queue.sendDurably('t', new RawJson(text), 'at_least_once', options)
       note(
         `sent ${text}`,
         Promise.resolve(sent).then(({ error_message }) => error_message),

@@ -57,13 +57,13 @@ function setUp({ isDurable = true, ...config }: Partial<QueueConfig> & { isDurab
 }
 
 const send = (queues: Queues, id: string, payload: unknown = id) =>
-  queues.durable.send('jobs', 't', payload, 'at_least_once', {}, id)
+  queues.sendDurably('jobs', 't', payload, 'at_least_once', {}, id)
 
 /** What consumers get; they acknowledge it. */
 async function consume(queues: Queues): Promise<string[]> {
   const messages = (await queues.get('jobs')?.receive({ subscriberId: 'w', max: 9 })) ?? []
   for (const { message_id } of messages)
-    await queues.durable.get('jobs')?.acknowledge(message_id, 'w')
+    await queues.get('jobs')?.durably.acknowledge(message_id, 'w')
   return messages.map(({ payload }) => payload.parse() as string)
 }
 
@@ -76,7 +76,6 @@ describe.each([
     const { queues } = start()
     expect(await send(queues, 'a')).toMatchObject({ success: true, message_id: 'a' })
     expect(await send(queues, 'a')).toMatchObject({ success: true, message_id: 'a' })
-    expect(queues.send('jobs', 't', 'a', 'at_least_once', {}, 'a').success).toBe(true)
     expect(await consume(queues)).toEqual(['a'])
     await env.advance(299_000)
     await send(queues, 'a')
@@ -159,10 +158,6 @@ describe('a durable queue', () => {
     const sent = [send(queues, 'a'), send(queues, 'a')].map((answer) =>
       answer.then(({ message_id }) => answers.push(message_id)),
     )
-    expect(queues.send('jobs', 't', 1, 'at_least_once', {}, 'a')).toMatchObject({
-      success: false,
-      error_message: expect.stringContaining('is being stored'),
-    })
     await macroTurn()
     expect(answers).toEqual([])
     write()
@@ -206,7 +201,7 @@ describe('a durable queue', () => {
       isAnswered = true
     })
     const [message] = (await got) ?? []
-    const acknowledged = queues.durable.get('jobs')?.acknowledge(message?.message_id ?? '', 'w')
+    const acknowledged = queues.get('jobs')?.durably.acknowledge(message?.message_id ?? '', 'w')
     await macroTurn()
     expect(isAnswered).toBe(false)
     write()

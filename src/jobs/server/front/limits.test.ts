@@ -35,20 +35,21 @@ function open(given: Partial<QueueConfig>) {
   const place = { storage, messages: 0, nowMs: () => env.clock.wall() * 1000 }
   const queue = createQueue({ env, name: 'q', config: configOf(given), observer, place })
   const send = (options: QueueSendOptions = {}, payload = '1') =>
-    queue.send('q', new RawJson(payload), 'at_least_once', options)
+    queue.sendDurably('q', new RawJson(payload), 'at_least_once', options)
   const receive = (max = 1) => queue.receive({ subscriberId: 'w', max })
   async function failOne(): Promise<void> {
-    send()
+    await send()
     const [message] = await receive()
-    queue.reject(message?.message_id ?? '', 'w', { requeue: false })
+    await queue.durably.reject(message?.message_id ?? '', 'w', { requeue: false })
   }
   return { env, queue, send, receive, failOne, warnings, losses }
 }
 
 describe('a fair queue', () => {
-  it('refuses the key that has reached max_size_per_key, and no other', () => {
+  it('refuses the key that has reached max_size_per_key, and no other', async () => {
     const { send, warnings } = open({ max_size_per_key: 2 })
-    const answers = ['big', 'big', 'big', 'small'].map((fair_key) => send({ fair_key }))
+    const answers = []
+    for (const fair_key of ['big', 'big', 'big', 'small']) answers.push(await send({ fair_key }))
     expect(answers.map(({ error_code }) => error_code)).toEqual([
       undefined,
       undefined,
@@ -58,12 +59,12 @@ describe('a fair queue', () => {
     expect(warnings).toEqual([expect.stringContaining('fair_key "big": max_size_per_key is 2')])
   })
 
-  it('has a tenth of max_size in reserve for keys that have nothing waiting', () => {
+  it('has a tenth of max_size in reserve for keys that have nothing waiting', async () => {
     const { send } = open({ fair_share: true, max_size: 20 })
-    for (let sent = 0; sent < 20; sent++) send({ fair_key: 'big' })
-    const answers = ['big', undefined, 'a', 'a', 'b', 'c'].map(
-      (fair_key) => send({ fair_key }).success,
-    )
+    for (let sent = 0; sent < 20; sent++) await send({ fair_key: 'big' })
+    const answers = []
+    for (const fair_key of ['big', undefined, 'a', 'a', 'b', 'c'])
+      answers.push((await send({ fair_key })).success)
     expect(answers).toEqual([false, false, true, false, true, false])
   })
 })
@@ -71,7 +72,7 @@ describe('a fair queue', () => {
 describe('a queue logs and measures the loss', () => {
   it('of expired messages', async () => {
     const { env, losses, send, warnings } = open({ message_ttl_seconds: 5 })
-    send({ delay_seconds: 60 })
+    await send({ delay_seconds: 60 })
     await env.advance(5_000)
     expect(losses).toEqual([['expired', 1]])
     expect(warnings).toEqual([expect.stringContaining('message_ttl_seconds (1 so far)')])
@@ -101,8 +102,8 @@ describe('a queue logs and measures the loss', () => {
 describe('a reconfigured queue', () => {
   it('stops waiting for a rate that has been raised', async () => {
     const { env, queue, receive, send } = open({ max_deliveries_per_second: 0.001 })
-    send()
-    send()
+    await send()
+    await send()
     expect(await receive(2)).toHaveLength(1)
     const waiting = queue.receive({ subscriberId: 'w', waitSeconds: 5 })
     queue.reconfigure(configOf({ max_deliveries_per_second: 10 }))
@@ -113,7 +114,7 @@ describe('a reconfigured queue', () => {
   it('delivers the payloads that it left in the store while it was fair', async () => {
     const { queue, receive, send } = open({ fair_share: true })
     const payloads = Array.from({ length: 1_100 }, (_, n) => `"${String(n).padEnd(300)}"`)
-    for (const payload of payloads) send({ fair_key: 'a' }, payload)
+    for (const payload of payloads) await send({ fair_key: 'a' }, payload)
     queue.reconfigure(configOf({}))
     const received: string[] = []
     for (let batch = await receive(100); batch.length > 0; batch = await receive(100))
@@ -127,11 +128,11 @@ it('a retry waits for between half and all of its back-off, which doubles up to 
     retry_backoff_seconds: 10,
     retry_backoff_max_seconds: 25,
   })
-  const { message_id: id } = send()
+  const { message_id: id } = await send()
   const delays: number[] = []
   for (const full of [10, 20, 25]) {
     await receive()
-    queue.reject(id, 'w', {})
+    await queue.durably.reject(id, 'w', {})
     const [waiting] = await queue.peek(1)
     delays.push(((waiting?.ready_at ?? 0) - env.clock.wall()) / full)
     await env.advance(full * 1000)

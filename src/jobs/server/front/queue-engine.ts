@@ -12,7 +12,6 @@ import type {
   HeldByKey,
   QueueConfig,
   QueueProgress,
-  QueueSendResult,
   ReceivedQueueMessage,
   WaitingQueueMessage,
 } from '../../wire/index.ts'
@@ -20,19 +19,17 @@ import type { CountedError } from './counts/error-counts.ts'
 import type { OpenGroup } from './counts/open-groups.ts'
 import type { ErasureStore } from './erasure-store.ts'
 import type { FollowerStore } from './follower-store.ts'
-import type { Admitted, Intake, MaybePromise } from './intake.ts'
+import type { Intake, MaybePromise } from './intake.ts'
 import type { JobStore } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
 import type { MessageTransfer } from './message-transfer.ts'
-import type { BlockingCalls, DurableCalls, SharedView, UnfinishedMessages } from './queue-parts.ts'
+import type { DurableCalls, SharedView, UnfinishedMessages } from './queue-parts.ts'
 import type { ReceiveRequest } from './receivers.ts'
 import type { Extension, HeldMessages } from './stored-message.ts'
 
 export interface QueueEngine {
   readonly intake: Intake
   readonly settlements: Settlements
-  /** Absent if the engine cannot block the process until its storage answers. */
-  readonly blocking?: BlockingEngine | undefined
   readonly operations: MessageOperations
   readonly erasure: ErasureStore
   readonly followers: FollowerStore
@@ -64,6 +61,7 @@ export interface QueueEngine {
   countDeadByError(): MaybePromise<readonly CountedError[]>
   peek(limit: number, bytesMax?: number): Promise<WaitingQueueMessage[]>
   oldestWaitingAt(): Promise<number | null>
+  oldestDeadLetterAt?(): number | null
   /** Removes the waiting messages and the blocked jobs, and resolves with their number. */
   purge(sentUntil: number | undefined): Promise<number>
   storePaused(isPaused: boolean): MaybePromise<void>
@@ -102,9 +100,4 @@ export interface Settlements
     attempt?: number,
     token?: string,
   ): MaybePromise<boolean>
-}
-
-/** Calls that block the process until their change is stored. They throw StorageError. */
-export interface BlockingEngine extends Omit<BlockingCalls, 'enqueue'> {
-  add(admitted: Admitted): QueueSendResult
 }

@@ -26,7 +26,7 @@ import type { ErasureStore } from './erasure-store.ts'
 import type { FollowerStore } from './follower-store.ts'
 import type { MaybePromise, OutgoingMessage } from './intake.ts'
 import type { MessageOperations } from './message-operations.ts'
-import type { BlockingCalls, DurableCalls, Queue, UnfinishedMessages } from './queue.ts'
+import type { DurableCalls, Queue, UnfinishedMessages } from './queue.ts'
 import type { QueueEngine } from './queue-engine.ts'
 import type { QueueState } from './queue-state.ts'
 import type { ReceiveRequest } from './receivers.ts'
@@ -39,7 +39,6 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
   readonly #engine: Engine
   readonly #admission: Admission
   readonly durably: DurableCalls
-  readonly blocking: BlockingCalls | undefined
   readonly erasure: ErasureStore
   readonly shared: Engine['shared']
   readonly moves: Engine['moves']
@@ -49,7 +48,7 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
   constructor(state: QueueState, given: Engine) {
     this.encryption = new QueueEncryption(state, given)
     const engine = this.encryption.engine as Engine
-    const { blocking, settlements } = engine
+    const { settlements } = engine
     const admission = new Admission(state, engine.intake)
     this.#state = state
     this.#engine = engine
@@ -68,13 +67,6 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
       redrive: (messageId) => engine.redrive(messageId),
       deadLetters: (limit, bytesMax) => engine.deadLetters(limit, bytesMax),
       deadByError: () => engine.countDeadByError(),
-    }
-    this.blocking = blocking && {
-      enqueue: (message) => admission.sendNow(admission.prepare(message), blocking),
-      acknowledge: (id, subscriberId, attempt) => blocking.acknowledge(id, subscriberId, attempt),
-      reject: (id, subscriberId, rejection) => blocking.reject(id, subscriberId, rejection),
-      redrive: (messageId) => blocking.redrive(messageId),
-      deadLetters: (limit, bytesMax) => blocking.deadLetters(limit, bytesMax),
     }
   }
 
@@ -237,6 +229,10 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
 
   oldestWaitingAt(): Promise<number | null> {
     return this.#engine.oldestWaitingAt()
+  }
+
+  oldestDeadLetterAt(): number | null {
+    return this.#engine.oldestDeadLetterAt?.() ?? null
   }
 
   openGroups(): Promise<OpenGroup[]> {

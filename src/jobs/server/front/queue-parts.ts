@@ -4,7 +4,6 @@ import type { QueueRefusalCode, RawJson } from '../../../core/wire/index.ts'
 import type { PostgresService } from '../../storage/index.ts'
 import type { DeadLetter, QueueSendOptions, QueueSendResult } from '../../wire/index.ts'
 import type { CountedError } from './counts/error-counts.ts'
-import type { OutgoingMessage } from './intake.ts'
 import type { SlotLine } from './slot-claim.ts'
 import type { MessageAttempt, Rejection } from './stored-message.ts'
 
@@ -69,7 +68,7 @@ export type PreparedSend =
 export type QueueService = Omit<PostgresService, 'queue'>
 
 /**
- * The non-blocking calls of a queue. A durable queue returns promises, which resolve when the
+ * The calls that send and settle messages. A durable queue returns promises, which resolve when the
  * change is stored.
  */
 export interface DurableCalls {
@@ -121,18 +120,6 @@ export interface DurableCalls {
    * fails.
    */
   deadByError(): readonly CountedError[] | Promise<readonly CountedError[]>
-}
-
-/**
- * The same calls as `Queue.enqueue` and {@link DurableCalls}, but they block the process
- * until their change is stored, and throw `StorageError` if that fails.
- */
-export interface BlockingCalls {
-  enqueue(message: OutgoingMessage): QueueSendResult
-  acknowledge(messageId: string, subscriberId: string, attempt?: number): boolean
-  reject(messageId: string, subscriberId: string, rejection: Rejection): boolean
-  redrive(messageId?: string): number
-  deadLetters(limit?: number, bytesMax?: number): DeadLetter[]
 }
 
 /** Counts the messages that would be lost or delivered twice if the node stopped now. */

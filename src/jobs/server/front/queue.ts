@@ -20,7 +20,7 @@ import type { OutgoingMessage } from './intake.ts'
 import type { JobStore } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
 import type { MessageTransfer } from './message-transfer.ts'
-import type { BlockingCalls, DurableCalls, SharedView, UnfinishedMessages } from './queue-parts.ts'
+import type { DurableCalls, SharedView, UnfinishedMessages } from './queue-parts.ts'
 import type { ReceiveRequest } from './receivers.ts'
 import type { Extension, HeldMessages } from './stored-message.ts'
 import type { QueueSubscriptionInit } from './subscriptions.ts'
@@ -48,6 +48,12 @@ export interface Queue {
   openGroups(): Promise<OpenGroup[]>
   /** Resolves with the time at which the oldest waiting message was sent, or null if none waits. */
   oldestWaitingAt(): Promise<number | null>
+  /**
+   * Returns when the oldest dead letter failed. It returns null if there is none, or if the queue
+   * is stored in PostgreSQL.
+   * @internal
+   */
+  oldestDeadLetterAt(): number | null
   /** The time since a consumer last got a message, or since the queue was created. */
   readonly idleSeconds: number
   /**
@@ -167,11 +173,6 @@ export interface Queue {
   readonly purge: Contents['purge']
   statistics(): QueueStatistics
   readonly durably: DurableCalls
-  /**
-   * Undefined for queues stored in PostgreSQL.
-   * @internal
-   */
-  readonly blocking: BlockingCalls | undefined
   /** The operations that operators run on individual messages. */
   readonly operations: MessageOperations
   /** @internal */

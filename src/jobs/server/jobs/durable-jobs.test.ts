@@ -44,7 +44,7 @@ function start(data = createMemoryData(), writesLeft = Number.POSITIVE_INFINITY,
     },
   }).add(queue)
   const submit = (id: string, options = {}) =>
-    queue.durably.send('q', ONE, 'at_least_once', jobOptions(options), id)
+    queue.sendDurably('q', ONE, 'at_least_once', jobOptions(options), id)
   /** Completes each job with the results that it got, for a second. */
   async function work(onCompleted: (id: string) => void): Promise<void> {
     for (let round = 0; round < 10; round++) {

@@ -33,9 +33,6 @@ export interface QueuesObserver {
   removed(queue: Queue): void
 }
 
-/** Adds a message to the queue that a send has found. */
-export type Enqueue = (queue: Queue, message: OutgoingMessage) => MaybePromise<QueueSendResult>
-
 export class OpenQueues {
   readonly config: QueuesConfig
   readonly routes: TopicRoutes
@@ -78,7 +75,7 @@ export class OpenQueues {
   }
 
   /** Sends a message to an open queue. If there is none, the result is a refusal. */
-  send(name: string, message: OutgoingMessage, enqueue?: Enqueue): MaybePromise<QueueSendResult> {
+  send(name: string, message: OutgoingMessage): MaybePromise<QueueSendResult> {
     const { guarantee = 'at_least_once', topic } = message
     checkGuarantee(name, guarantee)
     if (this.#isClosed) return this.refused(queueRefusal('node_stopping'))
@@ -88,7 +85,7 @@ export class OpenQueues {
         `send queue=${name} topic=${topic} guarantee=${guarantee} exists=${queue !== undefined}`,
       )
     if (queue === undefined) return this.refused(queueRefusal('queue_not_found', name))
-    return enqueue === undefined ? queue.enqueue(message) : enqueue(queue, message)
+    return queue.enqueue(message)
   }
 
   /** @param why The refusal, or only the text of a failure. */

@@ -98,7 +98,7 @@ describe('the queues of a node', () => {
       total_messages_acknowledged: 1,
       total_messages_failed: 1,
     }
-    expect(queues.totals()).toEqual({
+    expect(queues.registry.totals()).toEqual({
       ...counted,
       total_queues: 2,
       active_subscriptions: 2,
@@ -106,7 +106,7 @@ describe('the queues of a node', () => {
     })
     expect(queues.remove('b')).toBe(true)
     expect(queues.remove('b')).toBe(false)
-    expect(queues.totals()).toEqual({
+    expect(queues.registry.totals()).toEqual({
       ...counted,
       total_queues: 1,
       active_subscriptions: 1,
@@ -210,7 +210,7 @@ describe('topics that are routed to a queue', () => {
     for (const pattern of ['a', 'b']) queues.routeTopic(pattern, 'jobs')
     expect(queues.unrouteTopic('a', 'jobs')).toBe(true)
     for (const topic of ['a', 'b']) publish(topic)
-    expect(queues.depth()).toBe(1)
+    expect(queues.registry.depth()).toBe(1)
     expect(queues.unrouteTopic('b', 'jobs')).toBe(true)
     expect(queues.unrouteTopic('b', 'jobs')).toBe(false)
     expect([exchange.subscriptionCount, exchange.isWanted('b')]).toEqual([0, false])

@@ -19,7 +19,7 @@ import type { SeenSchedule } from '../front/erasure-store.ts'
 import type { MaybePromise, OutgoingMessage } from '../front/intake.ts'
 import type { OutcomeLimits } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
-import type { Enqueue, OpenQueues, QueuesObserver } from './open-queues.ts'
+import type { OpenQueues, QueuesObserver } from './open-queues.ts'
 import type {
   FoundSchedule,
   OptionsToSet,
@@ -106,29 +106,24 @@ export class QueueRegistry {
   /**
    * Sends a message to a queue of this node. Like {@link Queue.enqueue}, it returns no promise for
    * a queue in memory, and it may throw.
-   * @param enqueue Replaces {@link Queue.enqueue} as the last step.
    */
-  send(name: string, message: OutgoingMessage, enqueue?: Enqueue): MaybePromise<QueueSendResult> {
+  send(name: string, message: OutgoingMessage): MaybePromise<QueueSendResult> {
     const wait = this.lookFor(name)
-    if (wait === undefined) return this.#createAndSend(name, message, enqueue)
+    if (wait === undefined) return this.#createAndSend(name, message)
     const kept = copyValue(message)
-    return wait.then(() => this.#createAndSend(name, kept, enqueue))
+    return wait.then(() => this.#createAndSend(name, kept))
   }
 
-  #createAndSend(
-    name: string,
-    message: OutgoingMessage,
-    enqueue: Enqueue | undefined,
-  ): MaybePromise<QueueSendResult> {
+  #createAndSend(name: string, message: OutgoingMessage): MaybePromise<QueueSendResult> {
     const open = this.#open
     if (this.get(name) !== undefined || !this.autoCreates || open.isClosed)
-      return open.send(name, message, enqueue)
+      return open.send(name, message)
     if (message.guarantee !== undefined) checkGuarantee(name, message.guarantee)
     const created = this.#catalog.create(name)
-    if (typeof created === 'boolean') return open.send(name, message, enqueue)
+    if (typeof created === 'boolean') return open.send(name, message)
     const kept = copyValue(message)
     return created.then(
-      () => open.send(name, kept, enqueue),
+      () => open.send(name, kept),
       (error: unknown) => open.refused(errorLine(error)),
     )
   }

@@ -347,7 +347,6 @@ describe('a tick', () => {
     'queue_closed',
     'node_stopping',
     'storage_failed',
-    'id_being_stored',
     'send_failed',
     'throws',
     'rejects',

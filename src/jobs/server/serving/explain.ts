@@ -57,7 +57,6 @@ function explainPlace(deps: QueueExplainerDeps, name: string): Explanation {
     if (notAllowed !== undefined)
       return { kind: 'queue', name, verdict: 'not_permitted', ...notAllowed }
   }
-  const [firstDead] = own?.blocking?.deadLetters(1) ?? []
   const services = own?.shared?.services() ?? []
   const outcome =
     own === undefined
@@ -66,7 +65,7 @@ function explainPlace(deps: QueueExplainerDeps, name: string): Explanation {
   return {
     kind: 'queue',
     name,
-    since: firstDead?.died_at ?? null,
+    since: own?.oldestDeadLetterAt() ?? null,
     candidates: inOrderOfChoice([
       ...candidates.map((one) => explainedNode(one, one.entry === chosen, nodeId, services)),
       ...formerNodes(candidates, services),

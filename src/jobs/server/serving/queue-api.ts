@@ -1,26 +1,17 @@
 /** What the queue system offers to the other parts of its node. `ServedQueues` implements it. */
 
-import type {
-  OutputNews,
-  OutputPage,
-  OutputRequest,
-  QueueConfig,
-  QueueSendResult,
-} from '../../wire/index.ts'
+import type { OutputNews, OutputPage, OutputRequest, QueueSendResult } from '../../wire/index.ts'
 import type { QueueFault } from '../diagnosis/faults.ts'
 import type { Erasures } from '../erasure/erasures.ts'
 import type { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { MaybePromise } from '../front/intake.ts'
 import type { Queue } from '../front/queue.ts'
-import type { LocalCatalog } from '../registry/local-catalog.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
 import type { JobService } from '../service/job-service.ts'
 
 export interface QueueApi extends Pick<QueueRegistry, 'get' | 'list'> {
   readonly registry: QueueRegistry
-  /** The catalog of the registry, unless the queues are in PostgreSQL. */
-  readonly local: LocalCatalog | undefined
   readonly anywhere: FabricQueues
   readonly service: JobService
   readonly erasures: Erasures
@@ -43,9 +34,4 @@ export interface QueueApi extends Pick<QueueRegistry, 'get' | 'list'> {
   retryJob(queue: Queue, id: string): Promise<boolean>
   /** Runs a send that is not part of a call, and records it as this process's own. */
   measured<T extends MaybePromise<QueueSendResult>>(queue: string, send: () => T): T
-  /**
-   * Records that this process has asked for a queue of its own. Such a queue does not claim its
-   * name for the cluster.
-   */
-  noteCreation(name: string, given: Partial<QueueConfig> | undefined, isNew: boolean): void
 }

@@ -12,12 +12,11 @@ import type {
   KnownPattern,
   MessageFor,
   PublishedPayload,
-  QueueName,
   SentPayloads,
   TopicName,
 } from '../../../core/client/contract/api-types.ts'
 import type { Call, FunctionOptions } from '../../../core/rpc/index.ts'
-import type { QueueManagement, QueueOptions } from '../../../jobs/client/management-api.ts'
+import type { QueueManagement } from '../../../jobs/client/management-api.ts'
 import type { TypedQueueMethods } from '../../../jobs/client/typed-queues.ts'
 import type { WorkflowMethods } from '../../../jobs/workflows/workflow-api.ts'
 import type { Anywhere } from '../../client/anywhere.ts'
@@ -102,12 +101,5 @@ interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A>, Workfl
 
 /** The type of the `queues` property of a {@link TypedNode}. */
 export interface TypedNodeQueues<A>
-  extends Omit<NodeQueues, SharedMethod | 'consume' | 'consumeBatch' | 'create' | 'schedule'>,
-    Pick<QueueManagement<SentPayloads<A>>, SharedMethod | 'schedule'> {
-  /** @deprecated Use `node.declareQueue`. */
-  create(name: QueueName<A>, options?: QueueOptions): boolean
-  /** @deprecated Use `node.consume`. */
-  consume: TypedQueueMethods<A>['consume']
-  /** @deprecated Use `node.consumeBatch`. */
-  consumeBatch: TypedQueueMethods<A>['consumeBatch']
-}
+  extends Omit<NodeQueues, SharedMethod>,
+    Pick<QueueManagement<SentPayloads<A>>, SharedMethod> {}

@@ -187,7 +187,7 @@ export class SupervisedProcess implements MachineView {
 
   /**
    * An application may use its storage before it starts its node, for example with
-   * `node.queues.create`. In that case the process's turn begins here. Such a call is synchronous
+   * `node.queues.get`. In that case the process's turn begins here. Such a call is synchronous
    * and cannot await a promise, so the thread sleeps.
    */
   takeStorage(): void {

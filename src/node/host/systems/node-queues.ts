@@ -1,27 +1,27 @@
 /**
  * Builds `node.queues`: the node's own queues, the queues of other nodes, and the client's methods.
  */
-import { isThenable, snakeCased } from '../../../core/base/index.ts'
+import { isThenable } from '../../../core/base/index.ts'
 import { copyValue, type QueueEntry } from '../../../core/wire/index.ts'
-import type { QueueManagement, QueueOptions } from '../../../jobs/client/management-api.ts'
+import type { QueueManagement } from '../../../jobs/client/management-api.ts'
 import type {
   ClusterSendInit,
   GlobalSubscriptionInit,
   KnownConsumer,
+  Queue,
   QueueApi,
   QueueFault,
+  QueuesObserver,
+  QueuesSnapshot,
   RemoteSendInit,
-  ScheduleInit,
   VoteDecider,
 } from '../../../jobs/server/index.ts'
-import { LegacyQueues, type Queue, type Queues } from '../../../jobs/server/serving/legacy-api.ts'
 import type {
   ClusterSendResult,
-  QueueConfig,
-  QueueSchedule,
+  QueueInfo,
   QueueSendResult,
+  QueueTotals,
 } from '../../../jobs/wire/index.ts'
-import type { Client } from '../../client/api.ts'
 import type { InProcessClient } from '../../client/in-process-client.ts'
 
 /**
@@ -29,44 +29,38 @@ import type { InProcessClient } from '../../client/in-process-client.ts'
  * queue on whichever node has it.
  */
 export type SharedMethod =
-  'deadLetters' | 'pause' | 'peek' | 'purge' | 'redrive' | 'resume' | 'update'
+  'deadLetters' | 'pause' | 'peek' | 'purge' | 'redrive' | 'resume' | 'schedule' | 'update'
 
 /**
- * `create`, `remove`, `list`, `info`, `unschedule`, `routeTopic` and `unrouteTopic` answer at once,
- * about the queues of this node. Those of `node.anywhere.queues` ask whichever node has the queue.
- *
- * `send` and `submit` take a topic before the payload, and no contract refuses them. Programs use
- * `node.send` and `node.submit`.
+ * The low-level API for the queues of a node. `get`, `list` and `info` answer at once, about the
+ * queues of this node. The methods of `node.anywhere.queues` ask whichever node has the queue.
  */
-export interface NodeQueues extends Queues, Pick<QueueManagement, SharedMethod> {
-  /** @deprecated Use `node.consume`. */
-  readonly consume: Client['consume']
-  /** @deprecated Use `node.consumeBatch`. */
-  readonly consumeBatch: Client['consumeBatch']
+export interface NodeQueues extends Pick<QueueManagement, SharedMethod> {
   /**
-   * Creates a queue on this node. Returns false if the name is taken or the node has too many
-   * queues.
-   * @throws {QueueOptionError} If an option is invalid.
-   * @throws {QueueNameError} If the name is invalid.
-   * @deprecated Use `node.declareQueue`. This method creates a separate queue in each process, does
-   *   not update options, and throws with PostgreSQL.
+   * Returns the queue with this name. Once the node is stopping, it returns undefined for every
+   * name.
    */
-  create(name: string, options?: QueueOptions): boolean
+  get(name: string): Queue | undefined
+  /** Returns the queues in the order of their creation. */
+  list(): readonly Queue[]
+  info(name: string): QueueInfo | undefined
+  totals(): QueueTotals
+  snapshot(): QueuesSnapshot
+  /** Returns the number of waiting messages in all queues. */
+  depth(): number
+  /** Whether sending to an unknown queue creates it here. */
+  readonly autoCreates: boolean
   /**
-   * Creates a queue on this node from options with their wire names, such as `max_retries`.
-   * @deprecated Use `node.declareQueue`.
+   * Notifies the observer when a queue is created or removed. Returns a function that stops the
+   * notifications.
    */
-  create(name: string, config?: Partial<QueueConfig>): boolean
-  /** See {@link QueueManagement.schedule}. */
-  schedule(
-    ...given: Parameters<QueueManagement['schedule']>
-  ): ReturnType<QueueManagement['schedule']>
+  observe(observer: QueuesObserver): () => void
   /**
-   * Adds a schedule, given in its stored form, to a queue of this node.
-   * @returns The schedule, or undefined if there is no such queue.
-   * @deprecated Pass the name of the schedule and its options, as to `client.queues.schedule`.
+   * Loads the queues of earlier runs, unless another call has already done so.
+   * @throws {StorageError} If the storage fails.
    */
-  schedule(name: string, init: ScheduleInit): QueueSchedule | undefined
+  restore(): void
+  close(): void
   /**
    * Sends a message to a queue on any node. Resolves when that node has the message, or with the
    * reason why it does not. Rejects with `QueueOptionError` or `EncodingError`, and with `Error` if
@@ -127,12 +121,6 @@ export interface NodeQueues extends Queues, Pick<QueueManagement, SharedMethod> 
   asked(queue: string): readonly KnownConsumer[]
   /** Returns the problems of a queue on this node, with the root cause first. */
   faultsOf(queue: Queue): readonly QueueFault[]
-  /**
-   * Retries a job of a queue of this node. Resolves with false unless the job had failed, expired
-   * or been cancelled.
-   * @deprecated Use `node.job(queue, id).retry()`.
-   */
-  retryJob(queue: Queue, id: string): Promise<boolean>
 }
 
 interface QueueConsumer {
@@ -144,21 +132,31 @@ interface QueueConsumer {
 }
 
 /** Each member is an own property, so that applications can destructure it. */
-export class ApplicationQueues extends LegacyQueues implements NodeQueues {
+export class ApplicationQueues implements NodeQueues {
   readonly #api: QueueApi
   readonly #client: InProcessClient
+  readonly autoCreates: boolean
 
   constructor(api: QueueApi, client: InProcessClient) {
-    super(api)
     this.#api = api
     this.#client = client
+    this.autoCreates = api.registry.autoCreates
   }
+
+  // --- the queues of this node ---
+
+  readonly get: NodeQueues['get'] = (name) => this.#api.get(name)
+  readonly list: NodeQueues['list'] = () => this.#api.list()
+  readonly info: NodeQueues['info'] = (name) => this.#api.registry.info(name)
+  readonly totals: NodeQueues['totals'] = () => this.#api.registry.totals()
+  readonly snapshot: NodeQueues['snapshot'] = () => this.#api.registry.snapshot()
+  readonly depth: NodeQueues['depth'] = () => this.#api.registry.depth()
+  readonly observe: NodeQueues['observe'] = (observer) => this.#api.registry.observe(observer)
+  readonly restore: NodeQueues['restore'] = () => this.#api.registry.restore()
+  readonly close: NodeQueues['close'] = () => this.#api.registry.close()
 
   // --- the methods of a client ---
 
-  readonly consume: NodeQueues['consume'] = (...given) => this.#client.consume(...given)
-  readonly consumeBatch: NodeQueues['consumeBatch'] = (...given) =>
-    this.#client.consumeBatch(...given)
   readonly deadLetters: NodeQueues['deadLetters'] = (...given) =>
     this.#client.queues.deadLetters(...given)
   readonly pause: NodeQueues['pause'] = (...given) => this.#client.queues.pause(...given)
@@ -166,27 +164,20 @@ export class ApplicationQueues extends LegacyQueues implements NodeQueues {
   readonly purge: NodeQueues['purge'] = (...given) => this.#client.queues.purge(...given)
   readonly redrive: NodeQueues['redrive'] = (...given) => this.#client.queues.redrive(...given)
   readonly resume: NodeQueues['resume'] = (...given) => this.#client.queues.resume(...given)
+  readonly schedule: NodeQueues['schedule'] = (...given) => this.#client.queues.schedule(...given)
   readonly update: NodeQueues['update'] = (...given) => this.#client.queues.update(...given)
-
-  override readonly create = (name: string, options: object = {}): boolean =>
-    this.createHere(name, snakeCased(options))
-
-  override readonly schedule = ((queue: string, given: string | ScheduleInit, options: never) =>
-    typeof given === 'string'
-      ? this.#client.queues.schedule(queue, given, options)
-      : this.scheduleHere(queue, given)) as NodeQueues['schedule']
 
   // --- the queues of other nodes ---
 
   readonly sendAnywhere: NodeQueues['sendAnywhere'] = async (name, payload, init) => {
-    const [kept, options] = copyValue([this.outgoing(name, payload), init] as const)
+    const [kept, options] = copyValue([this.#outgoing(name, payload), init] as const)
     return this.#api.measured(name, () => this.#api.anywhere.send(name, kept, options))
   }
 
   readonly sendToClusters: NodeQueues['sendToClusters'] = async (name, payload, init) =>
     this.#api.anywhere.sendToClusters(
       name,
-      ...copyValue([this.outgoing(name, payload), init] as const),
+      ...copyValue([this.#outgoing(name, payload), init] as const),
     )
 
   readonly subscribeAnywhere: NodeQueues['subscribeAnywhere'] = (init) => {
@@ -203,16 +194,15 @@ export class ApplicationQueues extends LegacyQueues implements NodeQueues {
     this.#api.anywhere.isKnown(name, waitMs)
   readonly discover: NodeQueues['discover'] = (pattern) => this.#api.anywhere.discover(pattern)
 
-  // --- consumers, faults and jobs ---
+  // --- consumers and faults ---
 
   readonly asked: NodeQueues['asked'] = (name) => this.#api.asked(name)
   readonly waited: NodeQueues['waited'] = (name) =>
     this.#api.asked(name).flatMap(({ hasWaited, shown }) => (hasWaited ? [shown] : []))
   readonly faultsOf: NodeQueues['faultsOf'] = (queue) => this.#api.faultsOf(queue)
-  readonly retryJob: NodeQueues['retryJob'] = (queue, id) => this.#api.retryJob(queue, id)
 
   /** Removes the fields that the contract does not declare. */
-  protected override outgoing(queue: string, payload: unknown): unknown {
+  #outgoing(queue: string, payload: unknown): unknown {
     const kept = this.#client.checks?.stripMessage(queue, payload) ?? payload
     if (kept === payload || !isThenable(kept)) return kept
     // These methods cannot wait for an asynchronous schema.

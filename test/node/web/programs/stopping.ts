@@ -16,8 +16,8 @@ const node = await createNode({
   logLevel: 'ERROR',
 })
 await node.start()
-node.queues.create('invoices')
-node.queues.create('reminders')
+await node.declareQueue('invoices')
+await node.declareQueue('reminders')
 const client = await connect(node.url)
 
 /** The test writes a line to standard input each time a piece of work may finish. */

@@ -94,31 +94,6 @@ export class LocalAcknowledgements {
     return early === undefined ? reject() : early.settled.then(reject)
   }
 
-  /**
-   * Acknowledges a message, and blocks the process until that is stored.
-   * @throws {StorageError} If the write fails.
-   */
-  acknowledgeNow(messageId: string, subscriberId: string, attempt?: number): boolean {
-    const stored = this.#find(messageId, subscriberId, attempt)
-    // A message that is still being stored has no row number yet, so it cannot be removed.
-    const isDone = stored !== undefined && stored.early === undefined
-    if (isDone) this.#acknowledge(stored, subscriberId)
-    this.#state.journal?.writeNow()
-    return isDone
-  }
-
-  /**
-   * Rejects a message, and blocks the process until that is stored.
-   * @throws {StorageError} If the write fails.
-   */
-  rejectNow(messageId: string, subscriberId: string, rejection: Rejection): boolean {
-    const isDone =
-      this.#find(messageId, subscriberId, rejection.attempt, rejection.token)?.early ===
-        undefined && this.#reject(messageId, subscriberId, rejection)
-    this.#state.journal?.writeNow()
-    return isDone
-  }
-
   extend(messageId: string, subscriberId: string, { attempt, seconds, token }: Extension): boolean {
     const stored = this.#find(messageId, subscriberId, attempt, token)
     if (stored === undefined) return false

@@ -98,24 +98,17 @@ export class Enqueuer implements Intake {
 
   add(admitted: Admitted): MaybePromise<QueueSendResult> {
     const store = this.#store
-    if (store === undefined) return this.addNow(admitted)
+    if (store === undefined) return this.#addInMemory(admitted)
     return (
       (this.#isFirst(admitted) && this.#deliverWhileStoring(store, admitted)) ||
       this.#storeAndEnqueue(store, admitted)
     )
   }
 
-  /** Adds a message, and blocks the process until it is stored. */
-  addNow(admitted: Admitted): QueueSendResult {
-    let result: QueueSendResult | undefined
-    try {
-      const added = this.#store?.addNow(admitted.message, admitted)
-      result = this.#enqueue(admitted.message, added, admitted.repeatKey)
-      if (this.#replacePredecessors(admitted, added)) this.#state.journal?.writeNow()
-      return result
-    } catch (error) {
-      return result ?? this.#notStored(admitted, error)
-    }
+  #addInMemory(admitted: Admitted): QueueSendResult {
+    const result = this.#enqueue(admitted.message, undefined, admitted.repeatKey)
+    this.#replacePredecessors(admitted, undefined)
+    return result
   }
 
   addAll(admitted: readonly Admitted[]): MaybePromise<readonly QueueSendResult[]> {
@@ -174,39 +167,23 @@ export class Enqueuer implements Intake {
   }
 
   /**
-   * Redrives one or all dead letters, as far as the queue has room. It blocks the process until
-   * they are stored.
+   * Redrives one or all dead letters, as far as the queue has room. Rejects with `StorageError` if
+   * the write fails.
    * @returns The number of redriven messages.
-   * @throws {StorageError} If the write fails.
-   */
-  redriveNow(messageId: string | undefined): number {
-    const { deadLetters } = this.#state
-    let redriven = 0
-    for (const letter of this.#deadLettersFor(messageId)) {
-      const { message } = letter
-      this.#state.jobs.redriving(letter)
-      const number = deadLetters.remove(message.message_id) ?? 0
-      try {
-        const added = this.#store?.redriveNow(number, message)
-        if (this.#store !== undefined && added === undefined) continue
-        this.#requeue(message, added)
-        redriven++
-      } catch (error) {
-        deadLetters.add(letter, number)
-        throw error
-      }
-    }
-    return redriven
-  }
-
-  /**
-   * Like {@link redriveNow}, but does not block. Rejects with `StorageError` if the write fails.
    */
   redrive(messageId: string | undefined): number | Promise<number> {
     const store = this.#store
-    if (store === undefined) return this.redriveNow(messageId)
-    const redriven = this.#deadLettersFor(messageId).map((letter) => this.#redrive(store, letter))
-    return Promise.all(redriven).then((outcomes) => outcomes.filter(Boolean).length)
+    const letters = this.#deadLettersFor(messageId)
+    if (store !== undefined) {
+      const redriven = letters.map((letter) => this.#redrive(store, letter))
+      return Promise.all(redriven).then((outcomes) => outcomes.filter(Boolean).length)
+    }
+    for (const letter of letters) {
+      this.#state.jobs.redriving(letter)
+      this.#state.deadLetters.remove(letter.message.message_id)
+      this.#requeue(letter.message, undefined)
+    }
+    return letters.length
   }
 
   // --- new messages ---

@@ -20,7 +20,7 @@ import type { MaybePromise } from '../../front/intake.ts'
 import { hasKeyLimits } from '../../front/key-options.ts'
 import type { MessageOperations } from '../../front/message-operations.ts'
 import type { UnfinishedMessages } from '../../front/queue.ts'
-import type { BlockingEngine, MessageCounts, QueueEngine } from '../../front/queue-engine.ts'
+import type { MessageCounts, QueueEngine } from '../../front/queue-engine.ts'
 import type { ReceiveRequest } from '../../front/receivers.ts'
 import { type HeldMessages, inFlightBySubscriber } from '../../front/stored-message.ts'
 import { LocalAcknowledgements } from './acknowledgements.ts'
@@ -60,14 +60,6 @@ export class LocalEngine implements QueueEngine {
   readonly shared = undefined
   readonly isDurable: boolean
   readonly hasPast: boolean
-
-  readonly blocking: BlockingEngine = {
-    add: (admitted) => this.intake.addNow(admitted),
-    acknowledge: (...args) => this.settlements.acknowledgeNow(...args),
-    reject: (...args) => this.settlements.rejectNow(...args),
-    redrive: (messageId) => this.intake.redriveNow(messageId),
-    deadLetters: (...args) => this.deadLetters(...args),
-  }
 
   constructor(state: LocalQueueState, place: QueuePlace | undefined) {
     const pending = new PendingMessages(state)
@@ -161,6 +153,10 @@ export class LocalEngine implements QueueEngine {
 
   deadLetters(limit?: number, bytesMax?: number): DeadLetter[] {
     return this.#state.deadLetters.list(limit, bytesMax)
+  }
+
+  oldestDeadLetterAt(): number | null {
+    return this.deadLetters(1)[0]?.died_at ?? null
   }
 
   countDeadByError(): readonly CountedError[] {

@@ -7,7 +7,7 @@ import { andThen } from '../and-then.ts'
 import type { MaybePromise } from '../intake.ts'
 import type { ListOptions } from '../jobs/job-store.ts'
 import type { MessageOperations } from '../message-operations.ts'
-import type { BlockingEngine, QueueEngine, Settlements } from '../queue-engine.ts'
+import type { QueueEngine, Settlements } from '../queue-engine.ts'
 import type { QueueState } from '../queue-state.ts'
 import type { Rejection } from '../stored-message.ts'
 import {
@@ -41,7 +41,6 @@ export function encryptedEngine(
     followers: encryptedFollowers(engine, cipher, keys),
     settlements: encryptedSettlements(engine.settlements, keys),
     operations: encryptedOperations(engine.operations, cipher),
-    blocking: engine.blocking && encryptedBlocking(engine.blocking, cipher),
     deadLetters: (...limits) => decryptAll(cipher, engine.deadLetters(...limits), decryptLetter),
     peek: async (...limits) => decryptAll(cipher, engine.peek(...limits), decryptMessage),
     progress: () =>
@@ -80,18 +79,6 @@ function encryptedSettlements(inner: Settlements, keys: JobKeys): Settlements {
           inner.noteProgress(id, consumer, stored, attempt, storedToken(token)),
       ),
   }
-}
-
-function encryptedBlocking(inner: BlockingEngine, cipher: QueueCipher): BlockingEngine {
-  return overriding<BlockingEngine, Unwrapped['blocking']>(inner, {
-    reject(id, consumer, given) {
-      const keyId = cipher.recall(id)
-      const job = keyId === undefined ? undefined : new JobEncrypter(cipher, keyId, id)
-      return inner.reject(id, consumer, job ? encryptRejection(job, given) : given)
-    },
-    deadLetters: (...limits) =>
-      inner.deadLetters(...limits).map((letter) => decryptLetter(cipher, letter)),
-  })
 }
 
 function encryptedOperations(inner: MessageOperations, cipher: QueueCipher): MessageOperations {

@@ -177,6 +177,7 @@ export interface Unwrapped {
     | 'isDurable'
     | 'moves'
     | 'oldestWaitingAt'
+    | 'oldestDeadLetterAt'
     | 'openGroups'
     | 'purge'
     | 'reconfigure'
@@ -187,7 +188,6 @@ export interface Unwrapped {
     | 'subscriberGone'
     | 'take'
     | 'unfinished'
-  readonly blocking: 'acknowledge' | 'add' | 'redrive'
   readonly operations:
     | 'heldBy'
     | 'isRedriving'

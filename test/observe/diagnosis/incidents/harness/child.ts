@@ -85,7 +85,7 @@ async function runNode(plan: NodePlan): Promise<void> {
   await node.start()
   role.onStop(() => node.stop())
   for (const [queue, options] of Object.entries(plan.queues ?? {}))
-    await node.anywhere.queues.create(queue, options)
+    await node.declareQueue(queue, { retryBackoffSeconds: 0, ...options })
   await plan.started?.(node, role)
 }
 

@@ -175,12 +175,6 @@ export class MessageStore {
     return outcomes
   }
 
-  /** Like {@link add}, but blocks the process. */
-  addNow(message: QueueMessage, keys: DuplicateKeys): Added {
-    const row = this.#rowOf(message, keys)
-    return this.#noted(this.#storage.now.queues.add(this.#state.name, row), row)
-  }
-
   /**
    * Called when a stored message has been loaded into memory. If that exceeds the memory limit,
    * which only a fair queue allows, its payload is paged out.
@@ -213,13 +207,6 @@ export class MessageStore {
   async redrive(id: number, message: QueueMessage): Promise<Added | undefined> {
     const place = this.#redrivenPlaceOf(message)
     const added = await this.#storage.queues.revive(this.#state.name, id, place)
-    return added && this.#noted(added, place)
-  }
-
-  /** Like {@link redrive}, but blocks the process. */
-  redriveNow(id: number, message: QueueMessage): Added | undefined {
-    const place = this.#redrivenPlaceOf(message)
-    const added = this.#storage.now.queues.revive(this.#state.name, id, place)
     return added && this.#noted(added, place)
   }
 
