@@ -53,6 +53,15 @@ function missingPaths(page: string): string[] {
   )
 }
 
+it('names a release of MPREG only in the changelog and the upgrade guide', () => {
+  // The page about Python names the releases of that implementation.
+  const exempt = /^docs\/(deploy\/upgrading|advanced\/python|reference\/(api\/.*|settings))\.md$/
+  const pages = guides.filter((file) => /^(docs|skills)\//.test(file) && !exempt.test(file))
+  const release = /\b(?:[Rr]eleases?|[Nn]odes? of|[Ss]ince|[Bb]efore) 0\.\d+\.0|defaults: '0/
+  expect(pages.length).toBeGreaterThan(50)
+  expect(pages.filter((file) => release.test(textOf(file)))).toEqual([])
+})
+
 describe('links in the guides', () => {
   it.each(guides)('lead to pages and headings that exist: %s', (file) => {
     expect(brokenLinks(file, textOf(file))).toEqual([])
