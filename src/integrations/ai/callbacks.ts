@@ -108,7 +108,9 @@ export class LoopCallbacks {
 export function telemetryOf(options: AnswerOptions): Telemetry[] {
   const { integrations, isEnabled } = options.telemetry ?? options.experimental_telemetry ?? {}
   if (isEnabled === false) return []
-  return [integrations ?? globalThis.AI_SDK_TELEMETRY_INTEGRATIONS ?? []].flat()
+  // Each installed copy of `ai` declares this global variable with its own type.
+  const registered = globalThis.AI_SDK_TELEMETRY_INTEGRATIONS as Telemetry[] | undefined
+  return [integrations ?? registered ?? []].flat()
 }
 
 /** Calls them one after another. Never rejects. */

@@ -1,4 +1,5 @@
 import {
+  defaultsRule,
   optionRules as is,
   type OptionRules,
   optionProblem,
@@ -29,6 +30,8 @@ const OPTIONS: OptionRules<KeptOptions> = {
   userLimits: is.object,
   path: is.text,
 }
+/** The node checks its other settings when it starts, which `next build` does not show. */
+const SETTINGS = { defaults: defaultsRule }
 
 /** The node takes its types from the contract, and validates against it. */
 export function createNextNode<A extends Contract>(
@@ -46,13 +49,14 @@ export function createNextNode(
 export function createNextNode(options?: NextNodeOptions): NextNode
 export function createNextNode(given: object = {}): unknown {
   const options = given as KeptOptions
-  const problem = optionProblem('createNextNode', options, OPTIONS)
+  const problem =
+    optionProblem('createNextNode', options, OPTIONS) ??
+    optionProblem('settings', { defaults: options.settings?.defaults ?? undefined }, SETTINGS)
   if (problem !== undefined) throw new InvalidOptionError(problem)
-  const { contract, encryption, serverless, settings, setup } = options
+  const { contract, encryption, serverless, setup } = options
   if (serverless !== undefined) checkServerless(serverless)
-  const defaults = settings?.defaults === undefined ? '0.8' : settings.defaults
   const asWorker = (node: never) => setup?.(node, { isWorker: true })
-  const substitute = substituteFor({ contract, defaults, encryption, setup: asWorker })
+  const substitute = substituteFor({ contract, encryption, setup: asWorker })
   if (substitute !== undefined) return substitute
   const keeper = keeperWith(options)
   const current = () =>

@@ -11,12 +11,11 @@ import { createServer } from 'node:http'
 import path from 'node:path'
 import { tool } from 'ai'
 import { z } from 'zod'
+import { serveChat } from '../../../src/ai.ts'
+import { createNode } from '../../../src/index.ts'
 import { realModel } from './real-model.ts'
 
-const [folder = '', port, providerUrl = '', ...modules] = process.argv.slice(2)
-const [main = '../../../src/index.ts', ai = '../../../src/ai.ts'] = modules
-const { createNode }: typeof import('../../../src/index.ts') = await import(main)
-const { serveChat }: typeof import('../../../src/ai.ts') = await import(ai)
+const [folder = '', port, providerUrl = ''] = process.argv.slice(2)
 const fileOf = (name: string) => path.join(folder, name)
 const logged = (name: string, result: () => unknown) =>
   tool({
@@ -47,8 +46,7 @@ serveChat(node, {
     // This file makes one replay wait for ever.
     if (existsSync(fileOf('hold'))) await new Promise(() => rmSync(fileOf('hold')))
     const noted = (data: string, result: string) => () => {
-      // Release 0.6.0 has no writer.
-      writer?.write({ type: 'data-note', data })
+      writer.write({ type: 'data-note', data })
       return result
     }
     return {

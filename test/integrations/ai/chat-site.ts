@@ -1,18 +1,17 @@
 /** A node that serves chats to users, and the SDK's own `Chat` class as their browser. */
 import { createServer } from 'node:http'
 import { Chat } from '@ai-sdk/react'
-import type { ChatInit, UIMessage } from 'ai'
+import type { UIMessage } from 'ai'
 import { onTestFinished } from 'vitest'
 import { type ChatOptions, type ChatStore, serveChat } from '../../../src/ai.ts'
 import { type ChatClient, openChat } from '../../../src/ai-client.ts'
 import { connect, createNode, type Node } from '../../../src/index.ts'
 import { serve } from '../../support/http-server.ts'
 
-export const QUIET = { port: 0, monitoringEnabled: false, logLevel: 'CRITICAL' } as const
+/** `@ai-sdk/react` may have its own copy of `ai`, whose `ChatInit` is another type. */
+export type PageInit = ConstructorParameters<typeof Chat<UIMessage>>[0]
 
-export async function nodeWithNewDefaults(): Promise<Node> {
-  return (await createNode({ ...QUIET, defaults: '0.7' })).untyped
-}
+export const QUIET = { port: 0, monitoringEnabled: false, logLevel: 'CRITICAL' } as const
 
 export function memoryStore(): ChatStore {
   const rows = new Map<string, string>()
@@ -58,14 +57,14 @@ export async function startSite(
     stored,
     url,
     worker,
-    open: (init?: ChatInit<UIMessage>) => openPage(client, 'first', init),
+    open: (init?: PageInit) => openPage(client, 'first', init),
   }
 }
 
 export type Page = Awaited<ReturnType<typeof openPage>>
 
 /** Does what `useChat` with `resume: true` does when a page loads. */
-export async function openPage(client: ChatClient, id: string, init: ChatInit<UIMessage> = {}) {
+export async function openPage(client: ChatClient, id: string, init: PageInit = {}) {
   const { cancel, ...opened } = await openChat(client, id)
   const page = new Chat({ ...opened, ...init })
   const resumed = page.resumeStream()

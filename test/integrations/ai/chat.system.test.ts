@@ -18,6 +18,7 @@ import { z } from 'zod'
 import { type AnswerOptions, serveChat } from '../../../src/ai.ts'
 import { connect, createNode, defineContract } from '../../../src/index.ts'
 import { connectWithJobs } from '../../../src/lite.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { asJson, memoryStore, openPage, type Page, QUIET, startSite, textsOf } from './chat-site.ts'
 import { crashingSite } from './crashing-site.ts'
 import { NEVER, type Reply, startProvider } from './mock-provider.ts'
@@ -57,7 +58,7 @@ function counted(result: (signal: AbortSignal | undefined) => unknown = () => 'd
   return { runs, tool: tool({ inputSchema: z.looseObject({}), execute }) }
 }
 
-describe.each(APIS)('a chat with the API %s', (api) => {
+describe.each(sampleOf(APIS))('a chat with the API %s', (api) => {
   it.each(['cut', 'reset', 'error'] as const)(
     'repeats a call after a %s, shows no text twice, and runs no tool again',
     async (fault) => {

@@ -5,7 +5,6 @@
 import { createOpenAI } from '@ai-sdk/openai'
 import { Chat } from '@ai-sdk/react'
 import {
-  type ChatInit,
   convertToModelMessages,
   createUIMessageStreamResponse,
   DefaultChatTransport,
@@ -25,7 +24,7 @@ import { expect } from 'vitest'
 import { z } from 'zod'
 import type { AnswerOptions } from '../../../src/ai.ts'
 import { openChat } from '../../../src/ai-client.ts'
-import { asJson, openPage, startSite } from './chat-site.ts'
+import { asJson, openPage, type PageInit, startSite } from './chat-site.ts'
 import { type Reply, type Script, startProvider } from './mock-provider.ts'
 import { APIS, type Block } from './wire-formats.ts'
 
@@ -308,16 +307,18 @@ export async function compareConversations(
   }
 
   for (const seed of seeds) {
-    const [plan] = (await fc.sample(conversation, { seed, numRuns: 1, unbiased: true })) as [
-      Conversation,
-    ]
+    const [plan] = (await fc.sample(conversation, {
+      seed,
+      numRuns: 1,
+      plugins: [fc.unbiased()],
+    })) as [Conversation]
     const api = APIS[seed % APIS.length] ?? 'chat'
     const last: Reply = { blocks: [{ text: 'That is all.' }] }
     const faulty = plan.replies.flatMap(({ faults, reply }) => [...faults, reply])
     const [own, durable] = [plan.replies.map(({ reply }) => reply), faulty].map((replies) => {
       const log: unknown[] = []
       const script = scriptOf(api, (index) => replies[index] ?? last)
-      const init: ChatInit<UIMessage> = {
+      const init: PageInit = {
         onFinish: ({ finishReason }) => log.push(`shown ${finishReason}`),
       }
       return { init, log, script, options: optionsFor(plan, script, log) }

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { onTestFinished } from 'vitest'
 import { freePorts } from '../../../src/tools/testing/index.ts'
-import type { Release } from '../../releases/releases.ts'
 import { startCommand } from '../../support/run-mpreg.ts'
 import { type Reply, startProvider } from './mock-provider.ts'
 
@@ -13,11 +12,10 @@ export async function crashingSite(replies: Reply[]) {
   onTestFinished(() => rmSync(folder, { recursive: true, force: true, maxRetries: 10 }))
   const { requests, url } = (await startProvider())('anthropic', replies)
   const [port] = await freePorts(1)
-  /** Starts this checkout or a release, and returns a function that kills it. */
-  async function start(release?: Release) {
+  /** Starts the program, and returns a function that kills it. */
+  async function start() {
     const program = path.join(import.meta.dirname, 'chat-program.ts')
-    const modules = release ? [release.module('index.js'), release.module('ai.js')] : []
-    const running = startCommand(process.execPath, [program, folder, `${port}`, url, ...modules])
+    const running = startCommand(process.execPath, [program, folder, `${port}`, url])
     async function kill() {
       running.process.kill('SIGKILL')
       await running.finished

@@ -21,7 +21,7 @@ async function startDatabase(): Promise<string> {
 
 async function startErasableSite(storage: string) {
   const settings = storage === 'PostgreSQL' ? { databaseUrl: await startDatabase() } : {}
-  const node = await createNode({ ...QUIET, ...settings, defaults: '0.7' })
+  const node = await createNode({ ...QUIET, ...settings })
   const replies = Array.from({ length: 9 }, () => ({ blocks: [{ text: 'Hi' }] }))
   const { model } = (await startProvider())('chat', replies)
   const site = await startSite({ answer: { model }, tags: () => tags }, node)
@@ -54,7 +54,7 @@ describe.each(['memory', ...(isPostgresNeeded ? ['PostgreSQL'] : [])])('in %s', 
   })
 })
 
-it('keeps the id that release 0.6 gives a run, and explains a refusal after four erasures', async () => {
+it('gives a run the same id on every replica, and explains a refusal after four erasures', async () => {
   const { client, erase, worker } = await startErasableSite('memory')
   await worker.stop()
   const ids: unknown[] = []

@@ -29,7 +29,7 @@ beforeAll(async () => {
   const commands = commandsWith('create-next-app').slice(0, -1)
   project = new TutorialProject()
   await project.setUp(
-    commands.map((line) => line.replace(/^npm install .*/, `$& jose @types/node@22 ${packages}`)),
+    commands.map((line) => line.replace(/^npm install .*/, `$& jose @types/node@26 ${packages}`)),
   )
   await project.run('rm -r app/report workflows')
   project.write({

@@ -9,5 +9,6 @@ export const SECRET = 'sk-mock-secret'
 export function realModel(api: Api, baseURL: string) {
   const settings = { baseURL, apiKey: SECRET }
   if (api === 'anthropic') return createAnthropic(settings)('claude-sonnet-4-5')
-  return createOpenAI(settings)[api]('gpt-5')
+  const openAi = createOpenAI(settings)
+  return api === 'chat' ? openAi.chat('gpt-5') : openAi.responses('gpt-5')
 }

@@ -26,7 +26,7 @@ it.runIf(isPostgresNeeded)(
     const store = memoryStore()
     const calls: string[] = []
     async function startReplica(name: string) {
-      const node = await createNode({ ...QUIET, defaults: '0.6', databaseUrl: database.url })
+      const node = await createNode({ ...QUIET, databaseUrl: database.url })
       const report = tool({
         inputSchema: z.object({}),
         async execute() {
@@ -83,7 +83,7 @@ it.runIf(isPostgresNeeded)('shows a waiting question that follows a refused one'
     { blocks: [{ text: 'One' }] },
   ])
   const contract = defineContract({ richValues: true })
-  const settings = { ...QUIET, defaults: '0.6', databaseUrl: database.url } as const
+  const settings = { ...QUIET, databaseUrl: database.url } as const
   const { client, node, open } = await startSite(
     { answer: { model }, queue: { maxOpenPerKey: 1 } },
     await createNode(settings, { contract }),
@@ -138,7 +138,7 @@ it.runIf(isPostgresNeeded)(
       },
     }
     const startReplica = async () =>
-      startSite(options, await createNode({ ...QUIET, defaults: '0.7', databaseUrl: database.url }))
+      startSite(options, await createNode({ ...QUIET, databaseUrl: database.url }))
     const [{ worker }] = [await startReplica(), await startReplica()]
     await Promise.all(
       scripts.map((_, at) => worker.ask({ user: { id: 'ada' }, chatId: `${at}`, text: 'Where?' })),

@@ -16,16 +16,7 @@ import type { ServerMethods } from '../../../src/index.ts'
 import { createNode, type Node, RpcError } from '../../../src/index.ts'
 import { OWN_OPTIONS } from '../../../src/integrations/ai/chat-api.ts'
 import { serve } from '../../support/http-server.ts'
-import {
-  asJson,
-  memoryStore,
-  nodeWithNewDefaults,
-  openPage,
-  type Page,
-  QUIET,
-  startSite,
-  textsOf,
-} from './chat-site.ts'
+import { asJson, memoryStore, openPage, type Page, QUIET, startSite, textsOf } from './chat-site.ts'
 import { NEVER, type Reply, startProvider } from './mock-provider.ts'
 import { guardrail, OPTION_CASES } from './option-cases.ts'
 import { realModel } from './real-model.ts'
@@ -80,7 +71,7 @@ async function chatWith(
       ...(await more(turn)),
     }
   }
-  const site = await startSite({ answer, ...options }, node ?? (await nodeWithNewDefaults()))
+  const site = await startSite({ answer, ...options }, node)
   return { ...site, answer, events, script, page: await site.open() }
 }
 
@@ -148,43 +139,38 @@ describe('what an answer opens', () => {
   )
 
   it.each([
-    ['0.7', {}, ['open', 'start', 'close', 'open', 'end', 'close']],
-    ['0.7', { onClose: undefined }, ['open', 'start', 'abort 0', 'open', 'end']],
-    ['0.6', { onClose: undefined }, ['open', 'start', 'error', 'open', 'end']],
-  ] as const)(
-    'is opened again by the next worker (defaults %s, %o)',
-    async (defaults, more, expected) => {
-      const [node, store] = [(await createNode({ ...QUIET, defaults })).untyped, memoryStore()]
-      const traced: string[] = []
-      const names = ['onStart', 'onStepEnd', 'onError', 'onAbort', 'onEnd']
-      const integrations = Object.fromEntries(names.map((name) => [name, () => traced.push(name)]))
-      const choose = ({ writer }: AnswerTurn): Partial<AnswerOptions> => {
-        writer.write({ type: 'data-note', data: 'opened' })
-        return { ...more, onStart: () => void events.push('start'), telemetry: { integrations } }
-      }
-      const options = { ...LIMITED, store }
-      const { answer, events, page, worker } = await chatWith(
-        [use('find'), LATER, say('Here.')],
-        choose,
-        options,
-        node,
-      )
-      const sent = page.sendMessage({ text: 'Where?' })
-      await isPaused(node)
-      await worker.stop()
-      for (const action of ['load', 'send', 'stop']) node.unregister(`chat.${action}`)
-      serveChat(node, { ...options, answer })
-      await node.callWith({ kwargs: { name: 'model' } }, 'queue_limit_resume')
-      await sent
-      expect([textsOf(page.messages)[1], dataIn(page), events]).toEqual([
-        'Looking. Here.',
-        ['opened'],
-        expected,
-      ])
-      const left = defaults === '0.7' ? ['onAbort'] : ['onEnd']
-      expect(traced).toEqual(['onStart', 'onStepEnd', ...left, 'onStart', 'onStepEnd', 'onEnd'])
-    },
-  )
+    [{}, ['open', 'start', 'close', 'open', 'end', 'close']],
+    [{ onClose: undefined }, ['open', 'start', 'abort 0', 'open', 'end']],
+  ] as const)('is opened again by the next worker (%o)', async (more, expected) => {
+    const [node, store] = [(await createNode(QUIET)).untyped, memoryStore()]
+    const traced: string[] = []
+    const names = ['onStart', 'onStepEnd', 'onError', 'onAbort', 'onEnd']
+    const integrations = Object.fromEntries(names.map((name) => [name, () => traced.push(name)]))
+    const choose = ({ writer }: AnswerTurn): Partial<AnswerOptions> => {
+      writer.write({ type: 'data-note', data: 'opened' })
+      return { ...more, onStart: () => void events.push('start'), telemetry: { integrations } }
+    }
+    const options = { ...LIMITED, store }
+    const { answer, events, page, worker } = await chatWith(
+      [use('find'), LATER, say('Here.')],
+      choose,
+      options,
+      node,
+    )
+    const sent = page.sendMessage({ text: 'Where?' })
+    await isPaused(node)
+    await worker.stop()
+    for (const action of ['load', 'send', 'stop']) node.unregister(`chat.${action}`)
+    serveChat(node, { ...options, answer })
+    await node.callWith({ kwargs: { name: 'model' } }, 'queue_limit_resume')
+    await sent
+    expect([textsOf(page.messages)[1], dataIn(page), events]).toEqual([
+      'Looking. Here.',
+      ['opened'],
+      expected,
+    ])
+    expect(traced).toEqual(['onStart', 'onStepEnd', 'onAbort', 'onStart', 'onStepEnd', 'onEnd'])
+  })
 })
 
 it('keeps its time limit through a wait after an approval', async () => {
@@ -381,7 +367,7 @@ it('keeps the body through approvals and reloads, and forgets it with the end of
   expect(bodies).toEqual(['large', 'large', 'other', 'other', undefined])
 })
 
-it('saves the body with the question by default, where release 0.7.0 looks for it', async () => {
+it('saves the body with the question by default', async () => {
   const { page, stored } = await chatWith([{ ...say('Well'), until: NEVER }])
   void page.sendMessage({ text: 'Where?' }, { body: { model: 'large' } })
   await expect.poll(() => textsOf(page.messages)).toContain('Well')
@@ -517,7 +503,7 @@ it.each(['another member', 'a later run'])('does not pass a stored body to %s', 
     { ownerOf: () => 'ada' },
   )
   await page.sendMessage({ text: 'Pay.' }, { body: { key: 'secret' } })
-  // A run of release 0.6 replaces the `runId`, and copies the fields that it does not know.
+  // A stored chat may have the body of a run before its latest one.
   const copied = { messages: [], ...(await stored()), runId: 'later' }
   if (heir === 'a later run') await store.save({ userId: 'ada', chatId: 'first' }, copied)
   await approve(await openPage(await clientOf(heir === 'a later run' ? 'ada' : 'bob'), 'first'))
@@ -527,7 +513,7 @@ it.each(['another member', 'a later run'])('does not pass a stored body to %s', 
 it.each([
   ['new', 'model-1'],
   ['continued', 'tools-0'],
-])('adds no step to a run in which release 0.6 has stored %s and %s', async (beginning, name) => {
+])('adds no step to a stored run that has %s and %s, but no options', async (beginning, name) => {
   const { answer, client, node, store, worker } = await chatWith([])
   await worker.stop()
   const older = node.workflow('chat', async (run) => {

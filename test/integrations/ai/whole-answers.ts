@@ -21,7 +21,7 @@ import { expect } from 'vitest'
 import { z } from 'zod'
 import type { AnswerOptions, ChatWriter } from '../../../src/ai.ts'
 import { openChat } from '../../../src/ai-client.ts'
-import { asJson, nodeWithNewDefaults, openPage, startSite } from './chat-site.ts'
+import { asJson, openPage, startSite } from './chat-site.ts'
 import { fault, toolsFor, words } from './conversations.ts'
 import { NEVER, type Reply, type Script, startProvider } from './mock-provider.ts'
 import { guardrail, OPTION_CASES, type OptionName, summary } from './option-cases.ts'
@@ -213,13 +213,10 @@ async function ask(page: ReturnType<typeof ownPage>, { ending }: Plan) {
 export async function compareAnswers(seeds: readonly number[]): Promise<Set<string>> {
   const scriptOf = await startProvider()
   const applications = new Map<string, Application>()
-  const { clientOf } = await startSite(
-    {
-      answer: ({ chatId, writer }) => (applications.get(chatId) as Application).optionsFor(writer),
-      modelSteps: { retryDelayMs: 1, limit: { name: 'model', perSecond: 20 } },
-    },
-    await nodeWithNewDefaults(),
-  )
+  const { clientOf } = await startSite({
+    answer: ({ chatId, writer }) => (applications.get(chatId) as Application).optionsFor(writer),
+    modelSteps: { retryDelayMs: 1, limit: { name: 'model', perSecond: 20 } },
+  })
   const covered = new Set<string>()
 
   async function compare(seed: number, limitMs: number): Promise<void> {
@@ -227,7 +224,7 @@ export async function compareAnswers(seeds: readonly number[]): Promise<Set<stri
       // Neighbouring seeds would choose similar options.
       seed: Math.imul(seed + 1, 0x9e3779b1),
       numRuns: 1,
-      unbiased: true,
+      plugins: [fc.unbiased()],
     })
     const endings = Object.keys(ENDINGS) as Plan['ending'][]
     const ending = endings[seed % endings.length] ?? 'whole'

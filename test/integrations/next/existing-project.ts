@@ -12,12 +12,12 @@ export interface InitAnswer {
 
 const MANAGERS = {
   npm: { tool: undefined, exec: 'npx --no' },
-  pnpm: { tool: 'pnpm@10.34.9', exec: 'pnpm exec' },
-  yarn: { tool: '@yarnpkg/cli-dist@4.18.1', exec: 'yarn' },
+  pnpm: { tool: 'pnpm@12.31.0', exec: 'pnpm exec' },
+  yarn: { tool: '@yarnpkg/cli-dist@4.19.0', exec: 'yarn' },
   'yarn 1': { tool: 'yarn@1.22.22', exec: 'yarn' },
-  bun: { tool: 'bun@1.4.4', exec: 'bun run' },
+  bun: { tool: 'bun@1.5.0', exec: 'bun run' },
 }
-const TYPES = { '@types/node': '24.19.2', '@types/react': '19.3.4', typescript: '5.9.3' }
+const TYPES = { '@types/node': '26.6.13', '@types/react': '19.3.5', typescript: '7.1.2' }
 const LAYOUT = `export default function Layout({ children }: { children: React.ReactNode }) {
   return <html lang="en"><body>{children}</body></html>
 }`
@@ -86,7 +86,7 @@ export async function setUpExisting(
   const printed = await project.run(`${exec} mpreg init --json`)
   const answer = JSON.parse(/^\{.*\}$/ms.exec(printed)?.[0] ?? printed) as InitAnswer
   await project.run(
-    `${answer.steps[0]?.command}`.replace('zod tsx', 'zod@4.6.7 tsx@4.23.16'),
+    `${answer.steps[0]?.command}`.replace('zod tsx', 'zod@4.7.4 tsx@4.23.18'),
     cached,
   )
   return answer

@@ -14,7 +14,6 @@ async function charge(): Promise<void> {
 const mpreg = createNextNode({
   databaseUrl: DATABASE_URL,
   settings: {
-    defaults: '0.8',
     clusterId: CLUSTER,
     alerting: {
       channels: [{ channelId: 'ops', backend: 'webhook', config: { webhookUrl: HOOK } }],

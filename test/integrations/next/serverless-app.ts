@@ -23,7 +23,6 @@ function effect({ idempotencyKey }: Step): string {
 
 const mpreg = createNextNode({
   databaseUrl,
-  settings: { defaults: '0.7' },
   serverless: { after, secret, forMs: Number(FOR_MS) },
   authenticate: ({ cookies: { user } }) =>
     user ? { id: user, call: ['report.start', 'shop.*'], jobs: ['workflow.*'] } : undefined,

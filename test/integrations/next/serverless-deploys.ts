@@ -1,20 +1,20 @@
 /**
- * Sends events through generated deploys, previews, thaws, kills and rollbacks. The first
- * production runs the last release. Whatever has happened, an event that production has a trigger
- * for starts exactly one run, and no preview works on it.
+ * Sends events through generated deploys, previews, thaws, kills and rollbacks. Whatever has
+ * happened, an event that production has a trigger for starts exactly one run, and no preview works
+ * on it.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import * as fc from 'fast-check'
 import { Pool } from 'pg'
 import { expect } from 'vitest'
+import { createSeededRandom, type Random } from '../../../src/core/base/index.ts'
 import { connect } from '../../../src/postgres.ts'
-import { buildRelease } from '../../releases/releases.ts'
 import type { Deployment } from './serverless-deployment.ts'
 import { rentDistantPostgres, ServerlessHost } from './serverless-host.ts'
 
 const ACTS = ['deploy', 'skip', 'preview', 'thaw', 'kill', 'rollback', 'scheduler'] as const
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f']
 const EVENTS_PER_ACT = 10
+const MIGRATIONS = 'mpreg.migration'
 const app = new URL('./serverless-events-app.ts', import.meta.url)
 
 /** Every act occurs once in each round. */
@@ -22,10 +22,10 @@ export async function sendThroughDeploys(seed: number, events: number): Promise<
   await using database = await rentDistantPostgres(2)
   await using host = new ServerlessHost(database.url, { app, forMs: 15_000 })
   const scene = new Scene(host, database.url, seed)
-  await scene.beginWithRelease()
+  await scene.begin()
   const acts: Record<string, number> = {}
   while (scene.events < events)
-    for (const act of scene.draw(fc.shuffledSubarray([...ACTS], { minLength: ACTS.length }))) {
+    for (const act of scene.shuffled(ACTS)) {
       if (scene.events >= events) break
       acts[act] = (acts[act] ?? 0) + 1
       await scene[act]()
@@ -56,37 +56,44 @@ class Scene {
   readonly #databaseUrl: string
   /** The events for which each production deployment has triggers, oldest first. */
   readonly #triggers = new Map<Deployment, readonly string[]>()
-  #seed: number
+  readonly #random: Random
   #isScheduling = false
 
   constructor(host: ServerlessHost, databaseUrl: string, seed: number) {
     this.#host = host
     this.#databaseUrl = databaseUrl
-    this.#seed = 100_000 * seed
+    this.#random = createSeededRandom(seed, () => 0)
   }
 
-  draw<T>(values: fc.Arbitrary<T>): T {
-    return (await fc.sample(values, { seed: this.#seed++, numRuns: 1 }))[0] as T
+  shuffled<T>(all: readonly T[]): T[] {
+    const left = [...all]
+    return all.flatMap(() => left.splice(this.#random.int(left.length), 1))
   }
 
-  async beginWithRelease(): Promise<void> {
+  /** A preview finds the schema one migration behind, and must leave it so. */
+  async begin(): Promise<void> {
     const host = this.#host
-    this.#deploy({ RELEASED_MODULE: buildRelease('0.7.0').module('next.js') })
+    this.#deploy()
     await this.emit()
-    const before = await this.#migrations()
+    await host.frozen()
+    await this.#sql(
+      `DELETE FROM ${MIGRATIONS} WHERE number = (SELECT max(number) FROM ${MIGRATIONS})`,
+    )
+    const migrations = () => this.#sql(`SELECT number FROM ${MIGRATIONS} ORDER BY number`)
+    const before = await migrations()
     await using preview = host.preview({ variables: { EVENTS: 'branch' } })
     await expect(preview.call('shop.notify', ['refused'])).rejects.toThrow('is a preview')
-    expect(await this.#migrations()).toEqual(before)
+    expect(await migrations()).toEqual(before)
     await this.deploy()
   }
 
   /** Production sends most events. Another application sends the last one. */
   async emit(): Promise<void> {
-    const names = fc.constantFrom(...(this.#triggers.get(this.#host.production) ?? []))
+    const names = this.#triggers.get(this.#host.production) ?? []
     const events = Array.from({ length: EVENTS_PER_ACT }, () => {
       const id = `event-${this.events++}`
       this.sent.push(id)
-      return [this.draw(names), id] as const
+      return [this.#random.pick(names) as string, id] as const
     })
     const foreign = this.#triggers.size > 1 ? events.splice(-1) : []
     await Promise.all(
@@ -115,9 +122,9 @@ class Scene {
     while (!preview.isFrozen) await sleep(20)
   }
 
-  /** Half of these requests reach the last release. */
+  /** Half of these requests reach the first deployment. */
   async thaw(): Promise<void> {
-    await this.#host.passTime(this.draw(fc.constantFrom(61_000, 600_000)))
+    await this.#host.passTime(this.#random.next() < 0.5 ? 61_000 : 600_000)
     const old = this.#earlier()
     await this.#startOn(old)
     while (!old.isFrozen) await sleep(20)
@@ -125,7 +132,7 @@ class Scene {
 
   async kill(): Promise<void> {
     const emitting = this.emit()
-    await sleep(this.draw(fc.nat(600)))
+    await sleep(this.#random.int(600))
     for (const one of this.#triggers.keys()) one.killOne()
     await emitting
     // The events that follow are confirmed, but the time limit ends the work on them.
@@ -140,7 +147,7 @@ class Scene {
 
   async scheduler(): Promise<void> {
     this.#isScheduling = !this.#isScheduling
-    if (this.#isScheduling) this.#host.startScheduler(4_000, () => this.draw(fc.nat(5_000)))
+    if (this.#isScheduling) this.#host.startScheduler(4_000, () => this.#random.int(5_000))
     else this.#host.stopScheduler()
   }
 
@@ -149,15 +156,15 @@ class Scene {
     while (JSON.parse((await this.#host.tick()).text).nextDueAt !== null) await sleep(500)
   }
 
-  #deploy(variables: Record<string, string> = {}): void {
-    const names = this.draw(fc.subarray(NAMES, { minLength: 1, maxLength: 4 }))
-    const deployment = this.#host.deploy({ variables: { ...variables, EVENTS: names.join() } })
+  #deploy(): void {
+    const names = this.shuffled(NAMES).slice(0, 1 + this.#random.int(4))
+    const deployment = this.#host.deploy({ variables: { EVENTS: names.join() } })
     this.#triggers.set(deployment, names)
   }
 
   #earlier(): Deployment {
     const others = [...this.#triggers.keys()].filter((one) => one !== this.#host.production)
-    return others[this.draw(fc.boolean()) ? 0 : this.draw(fc.nat(others.length - 1))] as Deployment
+    return others[this.#random.next() < 0.5 ? 0 : this.#random.int(others.length)] as Deployment
   }
 
   async #startOn(deployment: Deployment): Promise<void> {
@@ -166,9 +173,9 @@ class Scene {
     await deployment.call('shop.notify', [id])
   }
 
-  async #migrations(): Promise<unknown[]> {
+  async #sql(text: string): Promise<unknown[]> {
     const pool = new Pool({ connectionString: this.#databaseUrl, max: 1 })
-    const { rows } = await pool.query('SELECT number FROM mpreg.migration ORDER BY number')
+    const { rows } = await pool.query(text)
     await pool.end()
     return rows
   }

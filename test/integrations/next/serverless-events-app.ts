@@ -1,16 +1,14 @@
 /** One instance of a serverless application whose triggers differ from one deploy to the next. */
 import { appendFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type * as Next from '../../../src/next.ts'
+import { createNextNode } from '../../../src/next.ts'
 import { after, serve } from './serverless-instance.ts'
 
 const { DATABASE_URL: databaseUrl, EFFECTS = '', EVENTS = '', FOR_MS, SECRET: secret } = process.env
-const { RELEASED_MODULE, VERCEL_ENV } = process.env
-const { createNextNode }: typeof Next = await import(RELEASED_MODULE ?? '../../../src/next.ts')
+const { VERCEL_ENV } = process.env
 
 const mpreg = createNextNode({
   databaseUrl,
-  settings: { defaults: RELEASED_MODULE ? '0.7' : '0.8' },
   serverless: { after, secret, forMs: Number(FOR_MS) },
   authenticate: () => ({ id: 'ada', call: ['shop.*'] }),
   setup(node) {

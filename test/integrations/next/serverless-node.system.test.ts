@@ -27,7 +27,7 @@ describe.runIf(isPostgresNeeded)('a serverless node', () => {
     Reflect.deleteProperty(globalThis, Symbol.for('mpreg.next-node.serverless'))
     const mpreg = createNextNode({
       databaseUrl: database.url,
-      settings: { clusterId, defaults: '0.7', detectDependencies: false },
+      settings: { clusterId, detectDependencies: false },
       serverless: { after: (task) => void tasks.push(task), secret: 'secret', forMs },
       authenticate: () => ({
         id: 'ada',

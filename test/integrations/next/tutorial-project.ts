@@ -20,7 +20,7 @@ export const NEWEST_NEXT = '16.5.3'
  * npm and pnpm install nothing that was published later, which also pins indirect dependencies.
  * Advance it when package.json or these tests need a newer package.
  */
-const PUBLISHED_BEFORE = '2026-12-31'
+const PUBLISHED_BEFORE = '2027-01-08T11:00:00Z'
 const OFFLINE = new URL('./offline.cjs', import.meta.url)
 /** The limit for anything that waits for a compilation. It only ends a test that hangs. */
 export const COMPILE_MS_MAX = 600_000

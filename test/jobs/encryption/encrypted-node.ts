@@ -1,5 +1,5 @@
 import { onTestFinished } from 'vitest'
-import type * as Mpreg from '../../../src/index.ts'
+import { createNode, type EncryptionOptions, type SettingsInput } from '../../../src/index.ts'
 
 const QUIET = {
   host: '127.0.0.1',
@@ -8,13 +8,9 @@ const QUIET = {
   monitoringEnabled: false,
 } as const
 
-/** Starts a node of any release with keys, until the end of the test. */
-export async function startWithKeys(
-  release: typeof Mpreg,
-  settings: Mpreg.SettingsInput,
-  encryption: Mpreg.EncryptionOptions,
-) {
-  const node = await release.createNode({ ...QUIET, ...settings }, { encryption })
+/** Starts a node with keys, until the end of the test. */
+export async function startWithKeys(settings: SettingsInput, encryption: EncryptionOptions) {
+  const node = await createNode({ ...QUIET, ...settings }, { encryption })
   onTestFinished(() => node.stop())
   await node.start()
   return node

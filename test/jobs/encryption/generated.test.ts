@@ -1,9 +1,9 @@
 import { it } from 'vitest'
-import { sampled } from '../../support/sampled.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { checkSeed } from '../workflows/generated/explore.ts'
 import { simulated } from '../workflows/generated/worlds.ts'
 import { encrypted } from './keys.ts'
 
 it('encrypted programs end as the interpreter does', async () => {
-  for (let seed = 1; seed <= sampled(8); seed++) await checkSeed(encrypted(simulated), seed)
+  for (const seed of sampleOf([1, 2, 3, 4, 5, 6, 7, 8])) await checkSeed(encrypted(simulated), seed)
 })

@@ -15,23 +15,22 @@ const PATIENTLY = { timeout: 60_000, interval: 100 }
 const LOOKS_MS = 2_500
 
 interface NodeKeys {
-  readonly defaults?: '0.7' | '0.8'
   readonly encryption?: typeof OLDER_KEY.encryption
 }
 
 describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
   const database = useDatabase()
 
-  async function besideKeylessNode({ defaults, ...options }: NodeKeys = {}) {
+  async function besideKeylessNode(options: NodeKeys = {}) {
     const place = { databaseUrl: database.url, clusterId: newName() }
-    const worker = await connect({ ...place, defaults: '0.8', encryption })
+    const worker = await connect({ ...place, encryption })
     onTestFinished(() => worker.close())
     const welcomed: unknown[] = []
     worker.workflow('welcome', (run, data) => run.step('mail', () => welcomed.push(data)), {
       on: 'user.created',
     })
     await worker.setUp()
-    const settings = { clusterId: place.clusterId, ...(defaults && { defaults }) }
+    const settings = { clusterId: place.clusterId }
     const node = (await startNode(database.url, settings, options)) as Node & ServerMethods
     onTestFinished(() => node.stop())
     await worker.events.send('user.created', 'first')
@@ -49,7 +48,7 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
 
   it.each([
     ['no keys', {}],
-    ['only an older key', { ...OLDER_KEY, defaults: '0.8' }],
+    ['only an older key', OLDER_KEY],
   ] as const)(
     'leaves encrypted events ready for the worker that has their key, if it has %s',
     async (_, options) => {
@@ -64,28 +63,22 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
     },
   )
 
-  it.each([
-    { defaults: '0.7', ageMs: 0 },
-    { defaults: '0.8', ageMs: 600_000 },
-  ] as const)(
-    'with other keys defers an event, and does not poll: %j',
-    async ({ ageMs, defaults }) => {
-      const { node, rows, worker } = await besideKeylessNode({ ...OLDER_KEY, defaults })
-      vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - ageMs })
-      await worker.events.send('user.created', 'lost').finally(() => vi.useRealTimers())
-      await vi.waitFor(
-        async () => expect(await rows()).toMatchObject([{ due: expect.anything() }]),
-        PATIENTLY,
-      )
-      const receive = vi.spyOn(QueueFront.prototype, 'receive')
-      onTestFinished(() => receive.mockRestore())
-      await vi.waitFor(
-        () => expect(receive.mock.lastCall?.[0].waitSeconds).toBeGreaterThan(0),
-        PATIENTLY,
-      )
-      expect(node.diagnosis().key_faults).toHaveLength(1)
-    },
-  )
+  it('with other keys defers an abandoned event, and does not poll', async () => {
+    const { node, rows, worker } = await besideKeylessNode(OLDER_KEY)
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - 600_000 })
+    await worker.events.send('user.created', 'lost').finally(() => vi.useRealTimers())
+    await vi.waitFor(
+      async () => expect(await rows()).toMatchObject([{ due: expect.anything() }]),
+      PATIENTLY,
+    )
+    const receive = vi.spyOn(QueueFront.prototype, 'receive')
+    onTestFinished(() => receive.mockRestore())
+    await vi.waitFor(
+      () => expect(receive.mock.lastCall?.[0].waitSeconds).toBeGreaterThan(0),
+      PATIENTLY,
+    )
+    expect(node.diagnosis().key_faults).toHaveLength(1)
+  })
 
   it('reports no fault for the ended events that it only lists', async () => {
     const { node, place } = await besideKeylessNode()

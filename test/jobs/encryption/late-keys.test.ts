@@ -13,7 +13,7 @@ const TENANTS = ['slow', 'quick']
 const HANGING_MS = 3_600_000
 const SOON_MS = 1_000
 
-async function setUp(defaults: '0.7' | '0.8' = '0.8', nodes = 1) {
+async function setUp(nodes = 1) {
   let slowMs = 0
   const keys = (id: string): Promise<Buffer> =>
     new Promise((resolve) => {
@@ -25,7 +25,7 @@ async function setUp(defaults: '0.7' | '0.8' = '0.8', nodes = 1) {
     seed: 1,
     encryption: { current: 'shared', keyFor: ({ tags }) => tags.tenant, keys },
     log: (line) => void lines.push(JSON.stringify(line)),
-    settings: { defaults, enableDefaultQueue: true },
+    settings: { enableDefaultQueue: true },
   })
   onTestFinished(() => fabric.close())
   const node = fabric.node(0)
@@ -68,16 +68,15 @@ it.each([
   expect(text).not.toContain('Ada of slow')
 })
 
-it.each([
-  ['0.7', {}],
-  ['0.8', { tags: { tenant: 'slow' } }],
-  ['0.8', { error: 'Ada of' }],
-] as const)('with %s, a list of %j waits for a slow key', async (defaults, query) => {
-  const { fabric, list, node, slowDown } = await setUp(defaults)
-  node.consume('work', fail)
-  await slowDown(3_000)
-  expect(await fabric.settle(list('queue_job_list', { query }))).toContain('Ada of slow')
-})
+it.each([{ tags: { tenant: 'slow' } }, { error: 'Ada of' }] as const)(
+  'a list of %j waits for a slow key',
+  async (query) => {
+    const { fabric, list, node, slowDown } = await setUp()
+    node.consume('work', fail)
+    await slowDown(3_000)
+    expect(await fabric.settle(list('queue_job_list', { query }))).toContain('Ada of slow')
+  },
+)
 
 it.each([
   ['arrives', 3_000, 'Ada of slow'],
@@ -127,11 +126,10 @@ it('the log says that a send without its key was refused', async () => {
 })
 
 it.each([
-  ['0.8', ['slow', 'quick'], { result: null, unreadable: expect.stringContaining('ask again') }],
-  ['0.8', ['slow', 'slow'], { result: 'Ada of slow' }],
-  ['0.7', ['slow', 'quick'], { result: 'Ada of slow' }],
-] as const)('with %s, the status of %j has each job in its place', async (defaults, ids, slow) => {
-  const { fabric, list, node, slowDown } = await setUp(defaults)
+  [['slow', 'quick'], { result: null, unreadable: expect.stringContaining('ask again') }],
+  [['slow', 'slow'], { result: 'Ada of slow' }],
+] as const)('the status of %j has each job in its place', async (ids, slow) => {
+  const { fabric, list, node, slowDown } = await setUp()
   node.consume('work', ({ payload }) => payload)
   await slowDown(3_000)
   const asking = list('queue_job_status', { job_ids: ids })
@@ -151,7 +149,7 @@ it('a late key is no change for a node that searches several queues before it wa
 })
 
 it.each([0, 1])('a poll of node %i that cannot wait gets no error for a late key', async (at) => {
-  const { fabric, node, slowDown } = await setUp('0.8', at + 1)
+  const { fabric, node, slowDown } = await setUp(at + 1)
   node.consume('work', ({ payload }) => payload)
   await slowDown(3_000)
   const kwargs = { queue_name: 'work', job_ids: TENANTS, versions: { slow: '' } }

@@ -18,7 +18,7 @@ async function setUp() {
     keyFor: ({ tags }) => tags.tenant,
     keys: async (id) => (id === 'acme' && vault.fault ? vault.fault() : secretOf(id)),
   }
-  const settings = { defaults: '0.7', enableDefaultQueue: true } as const
+  const settings = { enableDefaultQueue: true } as const
   const fabric = await createTestFabric({
     nodes: 1,
     seed: 1,

@@ -15,9 +15,9 @@ export const eventually = (check: () => unknown) => vi.waitFor(check, { timeout:
 export function nodesOn(storage: SettingsInput) {
   const lines: string[] = []
   const quiet = { host: '127.0.0.1', port: 0, monitoringEnabled: false, enableDefaultQueue: true }
-  async function start(encryption?: EncryptionOptions, create = createNode): Promise<Node> {
+  async function start(encryption?: EncryptionOptions): Promise<Node> {
     const logSink = (record: unknown) => void lines.push(JSON.stringify(record))
-    const node = await create({ ...quiet, ...storage }, { encryption, logSink })
+    const node = await createNode({ ...quiet, ...storage }, { encryption, logSink })
     onTestFinished(() => node.stop())
     await node.start()
     return node

@@ -8,6 +8,7 @@ import {
 } from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { inTransaction, newName, poolOf, useDatabase } from '../database-client/database.ts'
 import { dumpOf, filesIn } from '../erasure/stored.ts'
 import { withKeys } from './keys.ts'
@@ -34,6 +35,8 @@ describe.runIf(isPostgresNeeded)('requireEncryption', () => {
     persistenceConfig?.dataDir ? filesIn(persistenceConfig.dataDir) : dumpOf(database.server)
 
   describe.each(Object.entries({ inPostgres, inSqlite }))('%s', (_, storage) => {
+    if (storage === inSqlite) sampleTests()
+
     it('refuses a node without keys on every way in, and finishes older work', async () => {
       const settings = storage()
       const { start } = nodesOn(settings)

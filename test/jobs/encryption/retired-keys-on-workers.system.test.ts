@@ -13,7 +13,7 @@ describe.runIf(isPostgresNeeded)('a continued run on workers', () => {
 
   async function deploy(clusterId: string, encryption: EncryptionOptions | undefined) {
     const place = { databaseUrl: database.url, clusterId }
-    const client = await connect({ ...place, defaults: '0.8', ...(encryption && { encryption }) })
+    const client = await connect({ ...place, ...(encryption && { encryption }) })
     onTestFinished(() => client.close())
     client.workflow('count', async (run, count: number) => {
       if (count === 3) return [await run.waitFor('kept'), await run.waitFor('committed')]

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import type { EncryptionOptions, SettingsInput } from '../../../src/index.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { newName, useDatabase } from '../database-client/database.ts'
 import { withKeys } from './keys.ts'
 import { eventually, inSqlite, nodesOn } from './nodes.ts'
@@ -35,15 +36,17 @@ describe.runIf(isPostgresNeeded)('retiring a key', () => {
   const inPostgres = (): SettingsInput => ({ databaseUrl: database.url, clusterId: newName() })
 
   describe.each(Object.entries({ inPostgres, inSqlite }))('%s', (_, storage) => {
-    function setUp(defaults: '0.7' | '0.8') {
-      const settings = { ...storage(), defaults }
+    if (storage === inSqlite) sampleTests()
+
+    function setUp() {
+      const settings = storage()
       const from = settings.persistenceConfig?.dataDir ?? database.url
       const check = (key: string) => mpreg(['storage', 'keys', key, '--from', from])
       return { check, current: newName(), old: newName(), settings }
     }
 
     it.each(['an old key', 'no key'])('moves a continued run from %s', async (before) => {
-      const { check, current, old, settings } = setUp('0.8')
+      const { check, current, old, settings } = setUp()
       const first = await deploy(settings, before === 'no key' ? undefined : withKeys(old))
       await first.node.workflows.start('count', 0, { id: 'endless' })
       await first.run.signal('kept', 'for the end')
@@ -72,15 +75,15 @@ describe.runIf(isPostgresNeeded)('retiring a key', () => {
       expect(JSON.stringify(chunks)).toMatch(/round 0.*round 1.*round 2/)
     })
 
-    it("keeps the key of a run without '0.8', and finds messages and schedules too", async () => {
-      const { check, current, old, settings } = setUp('0.7')
+    it('finds the key in a run that has not continued, in messages and in schedules', async () => {
+      const { check, current, old, settings } = setUp()
       const { node } = await deploy(settings, withKeys(old))
       await node.workflows.start('count', 0, { id: 'endless' })
       for (const queue of ['mails', 'ticks']) await node.declareQueue(queue)
       await node.send('mails', 1, { messageId: 'm-1' })
       await node.anywhere.queues.schedule('ticks', 'yearly', { cron: '0 0 1 1 *', payload: 1 })
       await node.stop()
-      await (await deploy(settings, withKeys(current, old))).next(0)
+      await deploy(settings, withKeys(current, old))
       expect((await check(old)).stdout).toMatch(
         /mails.*message m-1.*ticks.*schedule.*workflow.count/s,
       )

@@ -1,16 +1,15 @@
-/** Encryption on real storages, through restarts with other keys and beside release 0.6.0. */
+/** Encryption on real storages, through restarts with other keys. */
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import type { EncryptionOptions, Node, ServerMethods, SettingsInput } from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { isTested, tested } from '../../support/matrix.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { inTransaction, newName, poolOf, useDatabase } from '../database-client/database.ts'
 import { dumpOf, filesIn } from '../erasure/stored.ts'
 import { suspended } from '../workflows/flows.ts'
 import { secretOf, withKeys } from './keys.ts'
 import { eventually, inSqlite, nodesOn, serve, startWaiting } from './nodes.ts'
-import { loadOlderRelease } from './upgrading-world.ts'
 
 const LOOKALIKE = 'mpreg-encrypted:1:k1:AAAA:AAAA'
 
@@ -19,6 +18,8 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
   const inPostgres = (): SettingsInput => ({ databaseUrl: database.url, clusterId: newName() })
 
   describe.each(Object.entries({ inPostgres, inSqlite }))('%s', (_, storage) => {
+    if (storage === inSqlite) sampleTests()
+
     it('finishes and forks runs from before encryption, and from before a rotation', async () => {
       const { start } = nodesOn(storage())
       for (const [at, keys] of [undefined, withKeys('k1'), withKeys('k2', 'k1')].entries()) {
@@ -185,14 +186,6 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
     })
   })
 
-  it.for(tested('0.6.0'))('makes release %s refuse the SQLite file', async () => {
-    const { start } = nodesOn(inSqlite())
-    await (await start(withKeys('k1'))).stop()
-    await expect(start(undefined, await loadOlderRelease())).rejects.toThrow(
-      'run the newer release',
-    )
-  })
-
   it.each([
     ['job_part', 'value', 'job', "AND a.name = 'step/00000000' AND b.name = a.name"],
     ['job_part', 'value', 'job', "AND a.name = 'signal/00000000' AND b.name = a.name"],
@@ -251,54 +244,4 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
       "lacks the encryption key 'acme'",
     )
   })
-
-  it.each(isTested('0.6.0') ? [false, true] : [])(
-    'keeps a replica of release 0.6.0 away from encrypted work (fair: %s)',
-    async (fairShare) => {
-      const { logs, start } = nodesOn(inPostgres())
-      const first = await start(withKeys('k1'))
-      await first.declareQueue('work', { fairShare, maxRetries: 0 })
-      const failing = first.consume(
-        'work',
-        ({ payload }) => (payload === 'bad' ? Promise.reject(new Error('no')) : payload),
-        { onError() {} },
-      )
-      const done = await first.submit('work', 'done')
-      await done.result()
-      const bad = await first.submit('work', 'bad')
-      await expect(bad.result()).rejects.toThrow('no')
-      await failing.stop()
-      const waiting = await first.submit('work', 'waiting')
-      await first.anywhere.queues.schedule('work', 'often', {
-        cron: '* * * * * *',
-        payload: 'tick',
-      })
-      await first.stop()
-
-      const older = await start(undefined, await loadOlderRelease())
-      const seen: unknown[] = []
-      const note = ({ payload }: { payload: unknown }) => seen.push(payload)
-      older.consume('work', note, { concurrency: 10, onError() {}, onFailed: note })
-      const after = ({ id }: { id: string }) =>
-        older.submit('work', 'dependent', {
-          after: [older.job('work', id)],
-          onDependencyFailure: 'run',
-        })
-      await expect(after(done)).rejects.toThrow('encrypted result')
-      const dependent = await after(bad)
-      await (await older.submit('work', 'plain')).result()
-      await logs(`job ${dependent.id} of queue work could not be released`)
-      await logs('message not enqueued queue=work schedule=often')
-      await older.stop()
-      expect(seen).toEqual(['plain'])
-
-      const last = await start(withKeys('k1'))
-      last.consume('work', (job) => [job.payload, job.attempt], {
-        onFailed: note,
-      })
-      expect(await last.job('work', waiting.id).result()).toEqual(['waiting', 1])
-      expect(await last.job('work', dependent.id).result()).toEqual(['dependent', 1])
-      await eventually(() => expect(seen).toEqual(['plain', 'bad']))
-    },
-  )
 })

@@ -8,7 +8,7 @@ import { secretOf } from './keys.ts'
 
 const SLOW = { tags: { tenant: 'slow' } }
 
-async function setUp(defaults: '0.7' | '0.8', more?: Partial<EncryptionOptions>) {
+async function setUp(more?: Partial<EncryptionOptions>) {
   const vault = { delayMs: 0 }
   const lines: string[] = []
   const encryption: EncryptionOptions = {
@@ -21,32 +21,27 @@ async function setUp(defaults: '0.7' | '0.8', more?: Partial<EncryptionOptions>)
     ...more,
   }
   const log = (line: unknown) => void lines.push(JSON.stringify(line))
-  const settings = { defaults, enableDefaultQueue: true }
+  const settings = { enableDefaultQueue: true }
   const fabric = await createTestFabric({ nodes: 1, seed: 1, encryption, log, settings })
   onTestFinished(() => fabric.close())
   return { fabric, lines, node: fabric.node(0), vault }
 }
 
-it.each(['0.7', '0.8'] as const)(
-  "an event does not wait for another tenant's key with %s",
-  async (defaults) => {
-    const { fabric, node, vault } = await setUp(defaults)
-    const seen: unknown[] = []
-    await fabric.settle(
-      node.workflow('mail', (_, input) => seen.push(input), { on: 'asked' }).ready,
-    )
-    vault.delayMs = 3_600_000
-    const refused = node.events.send('asked', 1, SLOW).catch(isEncryptionError)
-    await fabric.advance(10)
-    void node.events.send('asked', 2)
-    await fabric.advance(200)
-    expect(seen).toEqual([2])
-    expect(await fabric.settle<unknown>(refused)).toBe(true)
-  },
-)
+it("an event does not wait for another tenant's key", async () => {
+  const { fabric, node, vault } = await setUp()
+  const seen: unknown[] = []
+  await fabric.settle(node.workflow('mail', (_, input) => seen.push(input), { on: 'asked' }).ready)
+  vault.delayMs = 3_600_000
+  const refused = node.events.send('asked', 1, SLOW).catch(isEncryptionError)
+  await fabric.advance(10)
+  void node.events.send('asked', 2)
+  await fabric.advance(200)
+  expect(seen).toEqual([2])
+  expect(await fabric.settle<unknown>(refused)).toBe(true)
+})
 
 it('a send waits only behind those with its key or its order key', async () => {
-  const { fabric, node, vault } = await setUp('0.8')
+  const { fabric, node, vault } = await setUp()
   await fabric.settle(node.declareQueue('line'))
   vault.delayMs = 4_000
   const all = [{ ...SLOW, orderKey: 'a' }, {}, SLOW, { orderKey: 'a' }]
@@ -60,7 +55,7 @@ it('a send waits only behind those with its key or its order key', async () => {
 })
 
 it("a delivery does not wait for another tenant's key, whose message keeps its attempt", async () => {
-  const { fabric, lines, node, vault } = await setUp('0.8')
+  const { fabric, lines, node, vault } = await setUp()
   await fabric.settle(node.declareQueue('line', { maxRetries: 0 }))
   for (const at of [1, 2, 3])
     await fabric.settle(node.send('line', at, at < 3 ? { ...SLOW, orderKey: 'a' } : {}))
@@ -77,24 +72,21 @@ it("a delivery does not wait for another tenant's key, whose message keeps its a
   expect(seen).toEqual(['3/1', '1/1', '2/1'])
 })
 
-it.each([
-  ['0.7', ['mpreg.events', 'workflow.batched', 'workflow.plain']],
-  ['0.8', ['workflow.batched', 'workflow.plain']],
-] as const)('with %s, the keys of an event are chosen for %j', async (defaults, queues) => {
+it('the keys of an event are chosen for the queues of its workflows', async () => {
   const asked = new Set<string>()
-  const { fabric, node } = await setUp(defaults, { keyFor: ({ queue }) => void asked.add(queue) })
+  const { fabric, node } = await setUp({ keyFor: ({ queue }) => void asked.add(queue) })
   const batch = { max: 5, maxMs: 100 }
   await fabric.settle(node.workflow('plain', () => null, { on: 'used' }).ready)
   await fabric.settle(node.workflow('batched', () => null, { on: { event: 'used', batch } }).ready)
   await fabric.settle(node.events.send('used', 1))
   await fabric.advance(2_000)
-  expect([...asked].sort()).toEqual(queues)
+  expect([...asked].sort()).toEqual(['workflow.batched', 'workflow.plain'])
 })
 
 it('a continued run in memory outlives its first key', async () => {
   const ids = ['old']
   const keys = (id: string) => (ids.includes(id) ? secretOf(id) : undefined)
-  const { fabric, node } = await setUp('0.8', { keyFor: () => ids[0], keys })
+  const { fabric, node } = await setUp({ keyFor: () => ids[0], keys })
   node.workflow(
     'count',
     async (run, count: number) => {
@@ -114,7 +106,7 @@ it('a continued run in memory outlives its first key', async () => {
 it('a continued run goes on with its old key while the new one is missing', async () => {
   let next = 'old'
   const keys = (id: string) => (id === 'old' ? secretOf(id) : undefined)
-  const { fabric, lines, node } = await setUp('0.8', { keyFor: () => next, keys })
+  const { fabric, lines, node } = await setUp({ keyFor: () => next, keys })
   node.workflow('count', (run, count: number) => {
     next = 'new'
     return count < 2 ? run.continueAsNew(count + 1) : count
@@ -142,7 +134,7 @@ it("a node without keys refuses the events of another node's workflow that requi
 })
 
 it('the log says where a withheld message can be read', async () => {
-  const { fabric, lines, node } = await setUp('0.7')
+  const { fabric, lines, node } = await setUp()
   node.workflow('mail', () => Promise.reject(new TypeError('Ada has no address')))
   await fabric.settle(node.workflows.start('mail', null, { id: 'm1' }))
   await fabric.advance(1_000)

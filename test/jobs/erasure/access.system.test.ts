@@ -78,7 +78,7 @@ it('is an action with a preview and a confirmation, also on a node without queue
 })
 
 it('keeps the command waiting until the data is gone, also through a slow cleanup', async () => {
-  const { node, stop, url } = await startManaged('ada', { defaults: '0.7' })
+  const { node, stop, url } = await startManaged('ada')
   onTestFinished(stop)
   await node.workflow('order', async (run) => {
     try {

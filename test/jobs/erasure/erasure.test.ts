@@ -3,6 +3,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import type { EventRunContext, Node, ServerMethods } from '../../../src/index.ts'
 import { JOB_PARTS } from '../../../src/jobs/storage/index.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { pause as pauseIn, simulated } from '../workflows/generated/worlds.ts'
 import { STORED, setUp } from '../workflows/sim-world.ts'
 import { freeze, TRIGGERS } from './events.ts'
@@ -12,7 +13,7 @@ import { NOTHING, stateOf } from './promises.ts'
 const tags = { customer: 'c-17' }
 
 it('leaves nothing of generated programs', async () => {
-  for (let seed = 1; seed <= 2; seed++) await checkErasures(simulated, seed)
+  for (const seed of sampleOf([1, 2])) await checkErasures(simulated, seed)
 })
 
 it('refuses a late job that an earlier generation had only planned', () =>

@@ -18,7 +18,6 @@ function setUp({ sqliteWal = true } = {}): { path: string; settings: SettingsInp
   const settings: SettingsInput = {
     host: '127.0.0.1',
     port: 0,
-    defaults: '0.7',
     logLevel: 'CRITICAL',
     monitoringEnabled: false,
     persistenceConfig: { mode: 'sqlite', dataDir, sqliteWal },

@@ -16,6 +16,7 @@ import {
   type PostgresServer,
 } from '../../node/storage/postgres-server.ts'
 import { OPERATOR, startManaged } from '../../observe/monitoring/job-browser.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { eventErasurePromises, freeze, TRIGGERS } from './events.ts'
 import { erasurePromises, type Site, stateOf, WAIT } from './promises.ts'
 import { repetitionPromises } from './repetitions.ts'
@@ -44,16 +45,20 @@ async function startForTest(settings: SettingsInput) {
 
 let site: Site
 
+function commonPromises(): void {
+  erasurePromises(() => site)
+  successorPromises(() => site)
+  repetitionPromises(() => site)
+  eventErasurePromises(() => site)
+}
+
 describe('an erasure in memory', () => {
   beforeAll(async () => {
     const node = await start({})
     site = { node, eraser: node }
     return () => node.stop()
   })
-  erasurePromises(() => site)
-  successorPromises(() => site)
-  repetitionPromises(() => site)
-  eventErasurePromises(() => site)
+  commonPromises()
 })
 
 describe('an erasure in SQLite, by a client of another node', () => {
@@ -70,10 +75,10 @@ describe('an erasure in SQLite, by a client of another node', () => {
       rmSync(dataDir, { recursive: true })
     }
   })
-  erasurePromises(() => site)
-  successorPromises(() => site)
-  repetitionPromises(() => site)
-  eventErasurePromises(() => site)
+  describe('keeps the promises of every storage', () => {
+    sampleTests()
+    commonPromises()
+  })
 
   it('does not rewrite the file again while a backup reads it', async () => {
     const { node, stored } = site
@@ -154,10 +159,10 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
       await server.dispose()
     }
   })
-  erasurePromises(() => site)
-  successorPromises(() => site)
-  repetitionPromises(() => site)
-  eventErasurePromises(() => site)
+  describe('keeps the promises of every storage', () => {
+    sampleTests()
+    commonPromises()
+  })
 
   function openPool(): Pool {
     const pool = new Pool({ connectionString: server.url })

@@ -24,7 +24,7 @@ async function statementsOf(
   kind: keyof typeof TRIGGERS,
   size: number,
 ): Promise<number> {
-  const node = await startNode({ ...storage, clusterId: kind, defaults: '0.8' })
+  const node = await startNode({ ...storage, clusterId: kind })
   const all = Array.from({ length: size }, (_, n) => n)
   const got: number[] = []
   const done = Promise.withResolvers<void>()

@@ -1,26 +1,21 @@
-/** Bursts of events with real storages, and with release 0.7.0 before and after. */
+/** Bursts of events with real storages. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import * as mpreg from '../../../src/index.ts'
+import type * as mpreg from '../../../src/index.ts'
 import { LocalFollowers } from '../../../src/jobs/server/engines/local/jobs/local-followers.ts'
 import { PostgresFollowers } from '../../../src/jobs/server/engines/postgres/postgres-followers.ts'
 import type { FollowerStore } from '../../../src/jobs/server/front/follower-store.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { buildRelease } from '../../releases/releases.ts'
 import { inSqlite, startNode } from '../../support/nodes.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { newName, useDatabase } from '../database-client/database.ts'
 import { checkBurstCost } from './burst-cost.ts'
 import { storedRuns } from './judge.ts'
 import { DAY } from './model.ts'
 
-const released: typeof mpreg = await import(buildRelease('0.7.0').module('index.js'))
 const range = (from: number, to: number) => Array.from({ length: to - from }, (_, n) => from + n)
 const batchOf = (max: number) => ({ event: 'a', batch: { max, maxMs: DAY } })
 
-async function deploy(
-  code: typeof mpreg,
-  settings: mpreg.SettingsInput,
-  on: NonNullable<mpreg.TriggerOptions['on']>,
-) {
+async function deploy(settings: mpreg.SettingsInput, on: NonNullable<mpreg.TriggerOptions['on']>) {
   const node = await startNode(settings)
   await node.workflow('w', (_: unknown, input: unknown) => input, { on }).ready
   const send = (numbers: number[], tagOf?: (n: number) => string, name = 'a') =>
@@ -57,7 +52,7 @@ function burstPromises(create: () => Promise<mpreg.SettingsInput>, store: Follow
   }
 
   it('keeps the order of more events than a queue holds in memory', async () => {
-    const { inputs, node, send } = await deploy(mpreg, await create(), batchOf(600))
+    const { inputs, node, send } = await deploy(await create(), batchOf(600))
     await node.call('queue_pause', 'mpreg.events')
     for (const at of [0, 700]) await send(range(at, at + 700))
     await node.call('queue_resume', 'mpreg.events')
@@ -66,8 +61,8 @@ function burstPromises(create: () => Promise<mpreg.SettingsInput>, store: Follow
   })
 
   it('lets a single event overtake an import, but not the earlier events of its key', async () => {
-    const settings = { ...(await create()), defaults: '0.8' } as const
-    const { node, send } = await deploy(mpreg, settings, ['a', { event: 'b', key: 'key' }])
+    const settings = await create()
+    const { node, send } = await deploy(settings, ['a', { event: 'b', key: 'key' }])
     await node.call('queue_pause', 'mpreg.events')
     await send(range(0, 100))
     await send([100])
@@ -80,7 +75,7 @@ function burstPromises(create: () => Promise<mpreg.SettingsInput>, store: Follow
   })
 
   it('writes nothing for another attempt, or if an event was cancelled meanwhile', async () => {
-    const { collect, inputs, node } = await deploy(mpreg, await create(), batchOf(4))
+    const { collect, inputs, node } = await deploy(await create(), batchOf(4))
     const answers: boolean[] = []
     intercept(async (write) => {
       answers.push(await write(2))
@@ -92,9 +87,9 @@ function burstPromises(create: () => Promise<mpreg.SettingsInput>, store: Follow
     expect([answers, await inputs()]).toEqual([[false, false], [[0, 1, 3, 4]]])
   })
 
-  it('lets release 0.7.0 go on where a burst was interrupted', async () => {
+  it('goes on after a restart where a burst was interrupted', async () => {
     const settings = await create()
-    const { node, send } = await deploy(mpreg, settings, batchOf(4))
+    const { node, send } = await deploy(settings, batchOf(4))
     const written = Promise.withResolvers<boolean>()
     intercept(async (write) => {
       await node.call('queue_pause', 'mpreg.events')
@@ -104,16 +99,14 @@ function burstPromises(create: () => Promise<mpreg.SettingsInput>, store: Follow
     await send(range(0, 9), () => 'acme')
     expect(await written.promise).toBe(true)
     await node.stop()
-    const old = await deploy(released, settings, batchOf(4))
-    await old.node.call('queue_resume', 'mpreg.events')
-    await old.node.job('mpreg.events', 'a~8').result()
-    await old.node.stop()
-    const { collect, inputs } = await deploy(mpreg, settings, batchOf(4))
+    const { collect, inputs, node: next } = await deploy(settings, batchOf(4))
+    await next.call('queue_resume', 'mpreg.events')
+    await next.job('mpreg.events', 'a~8').result()
     await collect(range(9, 13), () => 'acme')
     expect(await inputs()).toEqual([range(0, 4), range(4, 8), range(8, 12)])
   })
 
-  it('starts debounces in the order of their events, also those of release 0.7.0', async () => {
+  it('starts debounces in the order of their events, also after restarts', async () => {
     const settings = await create()
     const on = Object.entries({ a: DAY, b: 1 }).map(([event, quietMs]) => ({
       event,
@@ -121,22 +114,22 @@ function burstPromises(create: () => Promise<mpreg.SettingsInput>, store: Follow
       debounce: { quietMs, maxMs: DAY },
     }))
     const tagOf = (n: number) => 'pqrrqpqp'.charAt(n)
-    for (const [code, numbers] of [
-      [mpreg, range(0, 6)],
-      [released, [6]],
-    ] as const) {
-      const { collect, node } = await deploy(code, settings, on)
-      await collect([...numbers], tagOf)
+    for (const numbers of [range(0, 6), [6]]) {
+      const { collect, node } = await deploy(settings, on)
+      await collect(numbers, tagOf)
       await node.stop()
     }
-    const last = await deploy(mpreg, { ...settings, defaults: '0.8' }, on)
+    const last = await deploy(settings, on)
     const [effect] = (await last.collect([7], tagOf, 'b')) ?? []
     await last.node.job('mpreg.events', `${effect?.runId}`).result()
     expect(await last.inputs()).toEqual([[3], [5], [6], [7]])
   })
 }
 
-describe('a burst in SQLite', () => burstPromises(inSqlite, LocalFollowers.prototype))
+describe('a burst in SQLite', () => {
+  sampleTests()
+  burstPromises(inSqlite, LocalFollowers.prototype)
+})
 
 describe.runIf(isPostgresNeeded)('a burst in PostgreSQL', () => {
   const database = useDatabase()

@@ -31,7 +31,6 @@ it('takes its types, checks and rich values from the contract', async () => {
     nodes: 1,
     seed: 1,
     contract,
-    settings: { defaults: '0.7' },
   })
   const node = fabric.node(0)
   const got: unknown[] = []
@@ -127,7 +126,7 @@ it('lets a test begin at a date, and shows each error of a step once', async () 
 })
 
 it('does not pass the key of a run on to its children and events', async () => {
-  const { fabric, node } = await setUp({ defaults: '0.7' })
+  const { fabric, node } = await setUp()
   const seen: unknown[] = []
   node.workflow(
     'sync',

@@ -15,7 +15,7 @@ const EVENTS = 'mpreg.events'
 const PLACED = { event: 'placed', key: 'key' }
 
 async function setUp(triggers: TriggerOptions, limits: object) {
-  const fabric = await createTestFabric({ nodes: 1, seed: 1, settings: { defaults: '0.8' } })
+  const fabric = await createTestFabric({ nodes: 1, seed: 1 })
   onTestFinished(() => fabric.close())
   const node = fabric.node(0)
   const got: number[] = []

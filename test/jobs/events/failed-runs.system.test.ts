@@ -1,8 +1,9 @@
-/** Failed runs and their events with real storages and encryption. */
+/** Failed runs and their events with real storages. failed-runs.test.ts plays all scenarios. */
 import { beforeAll, describe, it } from 'vitest'
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
 import type { UntypedDatabaseWorker } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { clientOf, newName, useDatabase } from '../database-client/database.ts'
 import { encrypted, withKeys } from '../encryption/keys.ts'
 import { inPostgres, inSqlite, type OpenWorld, type World } from '../workflows/generated/worlds.ts'
@@ -31,9 +32,13 @@ class OutageOfWorker extends Outage {
 /** The other scenarios reach into the queue of a node. */
 const WITHOUT_NODE = Object.entries(SCENARIOS).filter(([, work]) => !`${work}`.includes('.queue()'))
 
-describe('in SQLite', () => playAll(inSqlite))
+describe('in SQLite', () => {
+  sampleTests()
+  playAll(inSqlite)
+})
 
 describe.runIf(isPostgresNeeded)('in PostgreSQL', () => {
+  sampleTests()
   const database = useDatabase()
   playAll((...given) => inPostgres(database.url)(...given))
 

@@ -191,22 +191,29 @@ it('fails an event from before the erasure of its run, and lets the next one pas
   }))
 
 it.each([
-  ['0.7', 'none', 1, ["misses event 'paid'", 'can no longer be retried']],
-  ['0.8', 'signalled', 2, ['is kept as']],
-] as const)('follows the defaults %s, and warns', async (defaults, effect, count, texts) => {
-  const { fabric, node, warnings } = await setUp({ defaults })
-  const triggers = { on: { event: 'say', key: 'id' }, receives: ['say', 'paid'] }
-  node.workflow('w', () => fail('broken'), { ...triggers, onError() {} })
-  const id = 'c'.repeat(128)
-  async function send(name: string) {
-    const sent = await fabric.settle(node.events.send(name, { id }))
-    await fabric.advance(5_000)
-    return fabric.settle(sent.effects())
-  }
-  await send('say')
-  expect(await send('paid')).toMatchObject([{ effect }])
-  expect(await fabric.settle(node.workflows.get('w', id).signal('paid', null))).toBe(false)
-  await send('say')
-  for (const text of texts) expect(warnings().join()).toContain(text)
-  expect(await fabric.settle(node.erase({ workflow: 'w', id }))).toMatchObject({ runs: count })
-})
+  [false, 'none', 1, ["misses event 'paid'", 'can no longer be retried']],
+  [undefined, 'signalled', 2, ['is kept as']],
+] as const)(
+  'follows keepFailedRuns: %s, and warns',
+  async (keepFailedRuns, effect, count, texts) => {
+    const { fabric, node, warnings } = await setUp()
+    const triggers = { on: { event: 'say', key: 'id' }, receives: ['say', 'paid'] }
+    node.workflow('w', () => fail('broken'), {
+      ...triggers,
+      queue: { keepFailedRuns },
+      onError() {},
+    })
+    const id = 'c'.repeat(128)
+    async function send(name: string) {
+      const sent = await fabric.settle(node.events.send(name, { id }))
+      await fabric.advance(5_000)
+      return fabric.settle(sent.effects())
+    }
+    await send('say')
+    expect(await send('paid')).toMatchObject([{ effect }])
+    expect(await fabric.settle(node.workflows.get('w', id).signal('paid', null))).toBe(false)
+    await send('say')
+    for (const text of texts) expect(warnings().join()).toContain(text)
+    expect(await fabric.settle(node.erase({ workflow: 'w', id }))).toMatchObject({ runs: count })
+  },
+)

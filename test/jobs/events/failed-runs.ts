@@ -4,7 +4,6 @@ import type { EventRunContext, Node, ServerMethods, TriggerOptions } from '../..
 import type { Queue } from '../../../src/jobs/server/front/queue.ts'
 import { pause, type World } from '../workflows/generated/worlds.ts'
 
-const KEEPING = { queue: { keepFailedRuns: true }, onError() {} } as const
 let workflows = 0
 
 /** One workflow, whose steps fail until `isDown` is reset. */
@@ -28,7 +27,7 @@ export class Outage {
   }
 
   async define(triggers: TriggerOptions, work: (run: EventRunContext) => unknown, index = 0) {
-    const worker = this.node(index).workflow(this.name, work, { ...KEEPING, ...triggers })
+    const worker = this.node(index).workflow(this.name, work, { onError() {}, ...triggers })
     await worker.ready
     return worker
   }

@@ -12,13 +12,12 @@ import { connectionTo } from './worlds.ts'
 const pause = () => setTimeout(10)
 
 it('lets other workflows and tenants pass a flood in SQLite', async () => {
-  await checkFlood(await startNode({ ...(await inSqlite()), defaults: '0.8' }), { pause })
+  await checkFlood(await startNode(await inSqlite()), { pause })
 })
 
 describe.runIf(isPostgresNeeded)('a flood in PostgreSQL', () => {
   const database = useDatabase()
-  const start = () =>
-    startNode({ databaseUrl: database.url, clusterId: newName(), defaults: '0.8' })
+  const start = () => startNode({ databaseUrl: database.url, clusterId: newName() })
 
   it('lets the events of a transaction pass', async () => {
     const transaction = await connectionTo(database.url)

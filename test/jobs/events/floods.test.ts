@@ -6,7 +6,7 @@ import { DAY } from './model.ts'
 
 async function setUp({ isDurable = false } = {}) {
   const storage = isDurable && { persistenceConfig: { mode: 'memory' as const } }
-  const settings = { defaults: '0.8', monitoringEnabled: false, ...storage } as const
+  const settings = { monitoringEnabled: false, ...storage } as const
   const fabric = await createTestFabric({ nodes: 1, seed: 1, disks: true, settings })
   onTestFinished(() => fabric.close())
   async function restart(): Promise<void> {

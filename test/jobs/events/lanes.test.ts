@@ -11,10 +11,9 @@ type Data = { readonly n: number }
 const numbers = (length: number) => Array.from({ length }, (_, n) => n)
 
 async function setUp(
-  defaults: '0.7' | '0.8',
   more: Partial<Pick<Parameters<typeof createTestFabric>[0], 'encryption' | 'monitored'>> = {},
 ) {
-  const fabric = await createTestFabric({ nodes: 1, seed: 1, settings: { defaults }, ...more })
+  const fabric = await createTestFabric({ nodes: 1, seed: 1, ...more })
   onTestFinished(() => fabric.close())
   const node = fabric.node(0)
   async function define(name: string, options: TriggerOptions & WorkflowOptions) {
@@ -38,13 +37,12 @@ async function setUp(
 }
 
 it.each([
-  ['0.8', 'a', 'bob', [2, 3]],
-  ['0.8', 'b', 'acme', [2, 3]],
-  ['0.7', 'a', 'bob', [3, 2]],
+  ['a', 'bob'],
+  ['b', 'acme'],
 ] as const)(
-  'with %s, a debounce of %s for %s gives the order %j',
-  async (defaults, name, tenant, order) => {
-    const { define, fabric, log, send } = await setUp(defaults)
+  'starts a debounce of %s for %s before one with a later event',
+  async (name, tenant) => {
+    const { define, fabric, send } = await setUp()
     const debounce = { quietMs: 5_000, maxMs: 6_000 }
     const { got } = await define('w', {
       on: ['a', 'b'].map((event) => ({ event, key: 'key', debounce })),
@@ -54,13 +52,12 @@ it.each([
     await send(name, [2], tenant)
     await send('a', [3])
     await fabric.advance(10_000)
-    expect(got).toEqual(order)
-    expect(log().includes('an older event')).toBe(defaults === '0.7')
+    expect(got).toEqual([2, 3])
   },
 )
 
 it('does not end a debounce early for an older event, or for another tenant without a key', async () => {
-  const { define, fabric, send } = await setUp('0.8')
+  const { define, fabric, send } = await setUp()
   const on = Object.entries({ slow: DAY, fast: 1_000 }).map(([event, quietMs]) => ({
     event,
     debounce: { quietMs, maxMs: DAY },
@@ -75,7 +72,7 @@ it('does not end a debounce early for an older event, or for another tenant with
 
 it('runs the batches of other tenants while the encryption key of one is missing', async () => {
   const keys = new Map(['all', 'bob', 'acme'].map((id, n) => [id, Buffer.alloc(32, n + 1)]))
-  const { define, fabric, node, send } = await setUp('0.7', {
+  const { define, fabric, node, send } = await setUp({
     encryption: { current: 'all', keyFor: ({ tags }) => tags.tenant, keys: (id) => keys.get(id) },
   })
   const { got } = await define('w', { on: { event: 'a', batch: { max: 3, maxMs: 70_000 } } })
@@ -104,7 +101,7 @@ it.each([
 ])(
   'serves other workflows beside a full one with %j, and loses none of its events',
   async (how) => {
-    const { define, fabric, log, node, send } = await setUp('0.8')
+    const { define, fabric, log, node, send } = await setUp()
     const on = { event: 'a', ...how }
     await (await define('old', { on, queue: { maxSize: 2 } })).stop()
     const renamed = await define('new', { on: 'a' })
@@ -121,7 +118,7 @@ it.each([
 )
 
 it('keeps the events of a full workflow while another one fills their queue', async () => {
-  const { define, fabric, node, send } = await setUp('0.8')
+  const { define, fabric, node, send } = await setUp()
   const options = (event: string) => ({ on: { event, key: 'key' }, queue: { maxSize: 1 } })
   for (const name of 'ab') await (await define(name, options(name))).stop()
   await fabric.settle(node.call('queue_update', 'mpreg.events', { max_size: 40 }))
@@ -134,20 +131,20 @@ it('keeps the events of a full workflow while another one fills their queue', as
   expect(got).toEqual(numbers(5))
 })
 
-it('says how to retire a workflow without a worker, and keeps its events without 0.8', async () => {
-  const { define, fabric, log, node, send } = await setUp('0.7', { monitored: true })
+it('says how to retire a workflow without a worker while its events wait', async () => {
+  const { define, fabric, log, node, send } = await setUp({ monitored: true })
   await (await define('old', { on: 'a', queue: { maxSize: 1 } })).stop()
-  await fabric.settle(node.call('queue_update', 'mpreg.events', { max_size: 6 }))
+  await fabric.settle(node.call('queue_update', 'mpreg.events', { max_size: 60 }))
   await send('a', numbers(6))
   await fabric.advance(150_000)
-  expect(log()).toContain("Without defaults: '0.8', its events can fill")
+  expect(log()).toContain("'old' is full, so its events wait")
   expect(JSON.stringify(fabric.problems(0))).toContain('mpreg queue delete workflow.old')
   const failed = await fabric.settle(node.jobs.list('mpreg.events', { state: 'failed' }))
   expect(failed.jobs).toEqual([])
 })
 
 it('serves other workflows while the deliveries of one hang', async () => {
-  const { define, fabric, send, service } = await setUp('0.7')
+  const { define, fabric, send, service } = await setUp()
   const [hanging, other] = [await define('a', { on: 'a' }), await define('b', { on: 'b' })]
   const thawed = Promise.withResolvers<void>()
   const call = service().call.bind(service())
@@ -165,8 +162,8 @@ it('serves other workflows while the deliveries of one hang', async () => {
 })
 
 it('spreads the retries of a workflow with many old events, but not of a new event', async () => {
-  const env = (await setUp('0.7')).fabric.env(0)
-  const retries = new EventRetries(env, { shedsRefusedEvents: false })
+  const env = (await setUp()).fabric.env(0)
+  const retries = new EventRetries(env)
   const plan = (workflow: string, age: number) => retries.plan(workflow, env.clock.wall() - age)
   expect(
     numbers(5_000)
@@ -178,7 +175,7 @@ it('spreads the retries of a workflow with many old events, but not of a new eve
 })
 
 it('takes and serves another workflow when single sends have flooded the queue', async () => {
-  const { define, fabric, node, send } = await setUp('0.8')
+  const { define, fabric, node, send } = await setUp()
   for (const on of 'ab') await define(on, { on })
   await fabric.settle(node.call('queue_update', 'mpreg.events', { max_size: 400 }))
   await fabric.settle(node.call('queue_pause', 'mpreg.events'))

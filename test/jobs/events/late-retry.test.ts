@@ -3,7 +3,7 @@ import { fail } from '../workflows/flows.ts'
 import { setUp } from '../workflows/sim-world.ts'
 
 it('a retry continues a failed run with its event after later runs were pruned', async () => {
-  const { fabric, node, pause } = await setUp({ defaults: '0.8', jobOutcomesMax: 1 })
+  const { fabric, node, pause } = await setUp({ jobOutcomesMax: 1 })
   const done: string[] = []
   let isDown = true
   const worker = node.workflow(

@@ -6,7 +6,7 @@ import { createTestFabric } from '../../../src/testing.ts'
 const RUNS = 510
 
 it('gives an event to all failed runs of its key, with at most 500 requests at once', async () => {
-  using fabric = await createTestFabric({ nodes: 1, seed: 1, settings: { defaults: '0.8' } })
+  using fabric = await createTestFabric({ nodes: 1, seed: 1 })
   const node = fabric.node(0)
   let failed = 0
   function fail(): never {

@@ -16,8 +16,7 @@ const matches = {
 const sleep = (run: EventRunContext) => run.sleep('wait', DAY)
 
 async function shop(on: TriggerOptions['on']) {
-  const settings = { ...STORED, defaults: '0.8' } as const
-  const fabric = await createTestFabric({ nodes: 1, seed: 1, disks: true, settings })
+  const fabric = await createTestFabric({ nodes: 1, seed: 1, disks: true, settings: STORED })
   onTestFinished(() => fabric.close())
   const define = () => fabric.settle(fabric.node(0).workflow('w', sleep, { on, ...matches }).ready)
   await define()

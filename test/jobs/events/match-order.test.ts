@@ -14,7 +14,7 @@ const sleep = (run: EventRunContext) => run.sleep('wait', DAY)
 const data = (n: number) => ({ key: 'x', n, user: 'ada' })
 
 async function pausedShop(disks: boolean) {
-  const settings = { ...(disks && STORED), defaults: '0.8' } as const
+  const settings = disks ? STORED : {}
   const fabric = await createTestFabric({ nodes: 1, seed: 1, disks, settings })
   onTestFinished(() => fabric.close())
   const define = () => fabric.settle(fabric.node(0).workflow('w', sleep, TRIGGERS).ready)

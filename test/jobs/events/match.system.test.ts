@@ -21,7 +21,7 @@ it.each(STORAGES)('encrypted runs get their events in order in %s', async (_, cr
   const storage = await create()
   const nodes: EventNode[] = []
   while (nodes.length < (storage.databaseUrl ? 2 : 1)) {
-    const node = await mpreg.createNode({ ...QUIET, ...storage, defaults: '0.8' }, { encryption })
+    const node = await mpreg.createNode({ ...QUIET, ...storage }, { encryption })
     onTestFinished(() => node.stop())
     await node.start()
     nodes.push(node)
@@ -31,7 +31,7 @@ it.each(STORAGES)('encrypted runs get their events in order in %s', async (_, cr
 
 it.runIf(isPostgresNeeded)('a match in a transaction counts from its send', async () => {
   const databaseUrl = `${(await inPostgres()).databaseUrl}`
-  const worker = await connect({ databaseUrl, defaults: '0.8' })
+  const worker = await connect({ databaseUrl })
   onTestFinished(() => worker.close())
   await worker.workflow('order', (run) => run.waitFor('end'), {
     on: { event: 'placed', key: 'order' },

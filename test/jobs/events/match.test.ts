@@ -1,6 +1,7 @@
 /** Events that find their runs by a field of the starting event. */
 import { expect, it } from 'vitest'
 import type { EventRunContext } from '../../../src/index.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { STORED, setUp } from '../workflows/sim-world.ts'
 import { checkMatches } from './match-streams.ts'
 
@@ -10,7 +11,7 @@ const receives = { event: 'moved', match: 'user' }
 const wait = (run: EventRunContext) => run.sleep('wait', 86_400_000)
 
 async function shop() {
-  const world = await setUp({ defaults: '0.8' })
+  const world = await setUp()
   const { fabric, node } = world
   async function send(...events: [name: string, data: object][]) {
     const sent = await fabric.settle(
@@ -26,10 +27,10 @@ async function shop() {
   return { ...world, send, states }
 }
 
-it.each([1, 2, 3, 4, 5, 6])(
+it.each(sampleOf([1, 2, 3, 4, 5, 6]))(
   'each run gets its events in the order of their sends (%i)',
   async (seed) => {
-    const { fabric, node, pause } = await setUp({ defaults: '0.8', ...(seed === 1 && STORED) })
+    const { fabric, node, pause } = await setUp(seed === 1 ? STORED : {})
     await fabric.settle(checkMatches([node], seed, seed % 2 === 0 ? pause : undefined))
   },
 )

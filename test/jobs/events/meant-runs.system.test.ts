@@ -2,7 +2,7 @@
 import { Client } from 'pg'
 import { describe, expect, it, vi } from 'vitest'
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
-import * as mpreg from '../../../src/index.ts'
+import type { SettingsInput } from '../../../src/index.ts'
 import { PostgresJobSignals } from '../../../src/jobs/storage/postgres/job-signals.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { inSqlite } from '../../support/nodes.ts'
@@ -13,8 +13,8 @@ import type { World } from '../workflows/generated/worlds.ts'
 import { Outage } from './failed-runs.ts'
 import { beginFragile, failRun, MEANT_RUNS, signalsOf } from './meant-runs.ts'
 
-async function open(storage: mpreg.SettingsInput): Promise<[Outage, World]> {
-  const node = await startWithKeys(mpreg, { ...storage, defaults: '0.8' }, withKeys('k'))
+async function open(storage: SettingsInput): Promise<[Outage, World]> {
+  const node = await startWithKeys(storage, withKeys('k'))
   const world = { env: createRealEnv({ log: silentLog }), node: () => node } as unknown as World
   return [new Outage(world), world]
 }

@@ -8,13 +8,13 @@ import { Outage } from './failed-runs.ts'
 import { MEANT_RUNS } from './meant-runs.ts'
 
 it.each(Object.entries(MEANT_RUNS))('%s', async (_, work) => {
-  const { fabric } = await setUp({ defaults: '0.8' }, 2)
+  const { fabric } = await setUp({}, 2)
   const world = { env: fabric.env(1), node: (at: number) => fabric.node(at) } as unknown as World
   await fabric.settle(work(new Outage(world), world))
 })
 
 async function withEvent() {
-  const { fabric, node } = await setUp({ defaults: '0.8' })
+  const { fabric, node } = await setUp()
   const tags = { customer: 'ada' }
   node.workflow('w', () => {}, { on: 'placed' })
   const send = () => fabric.settle(node.events.send('placed', null, { id: 'e', tags }))
@@ -43,7 +43,7 @@ it('counts skipped time towards the ten minutes for which an id is remembered', 
 })
 
 it('tells a kept run the id by which a link reaches it', async () => {
-  const { fabric, node } = await setUp({ defaults: '0.8' })
+  const { fabric, node } = await setUp()
   const links: unknown[] = []
   node.workflow(
     'w',
@@ -61,17 +61,17 @@ it('tells a kept run the id by which a link reaches it', async () => {
 })
 
 it.each([
-  ['0.7', 1],
-  ['0.8', 2],
+  [false, 1],
+  [true, 2],
 ] as const)(
-  'with %s, an event does not fetch all ended runs of its key',
-  async (defaults, reached) => {
-    const { fabric, node } = await setUp({ defaults })
+  'with keepFailedRuns: %s, an event fetches only the open and the failed runs of its key',
+  async (keepFailedRuns, reached) => {
+    const { fabric, node } = await setUp()
     const options = { on: { event: 'placed', key: 'key' }, receives: 'paid', onError() {} }
     node.workflow(
       'w',
       (run, { n }: { n: number }) => (n === 0 ? fail('broken') : n > 1 || run.waitFor('paid')),
-      options,
+      { ...options, queue: { keepFailedRuns } },
     )
     for (let n = 0; n < 70; n++) {
       await fabric.settle(node.events.send('placed', { key: 'k', n }))
@@ -82,6 +82,6 @@ it.each([
     const effects = await fabric.settle(sent.effects())
     expect(effects.filter(({ effect }) => effect === 'signalled')).toHaveLength(reached)
     const listed = call.mock.settledResults.flatMap(({ value }) => Object(value).jobs ?? [])
-    expect(listed).toHaveLength(50 + reached)
+    expect(listed).toHaveLength(2)
   },
 )

@@ -18,7 +18,7 @@ async function setUp(retries: number) {
     seed: 1,
     start: false,
     disks: true,
-    settings: { defaults: '0.8', persistenceConfig: { mode: 'memory' } },
+    settings: { persistenceConfig: { mode: 'memory' } },
   })
   onTestFinished(() => fabric.close())
   const got: unknown[] = []

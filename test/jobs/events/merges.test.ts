@@ -1,7 +1,8 @@
 import { it } from 'vitest'
+import { sampleOf } from '../../support/sampled.ts'
 import { checkMerge } from './merges.ts'
 
-it.each([1, 2])(
+it.each(sampleOf([1, 2]))(
   'an event that is sent during a merge has each effect once, with seed %i',
   checkMerge,
 )

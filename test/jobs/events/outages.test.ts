@@ -116,7 +116,7 @@ it.each(['closed', 'other'])(
       await run.sleep('linger', 5_000).finally(() => run.sleep('clean up', 1_000))
     }
     const options = { on: ['opened', 'said'].map(keyed), receives: 'said', cancelOn: 'closed' }
-    await fabric.settle(fabric.node(1).workflow('w', work, { ...options }).ready)
+    await fabric.settle(fabric.node(1).workflow('w', work, options).ready)
     await effectsOf('opened')
     await fabric.advance(1_000)
     await effectsOf(name)

@@ -1,6 +1,6 @@
 /** Events that pass others: those that pass a flood, and those that pass a failed match. */
 import { describe, expect, it, vi } from 'vitest'
-import * as mpreg from '../../../src/index.ts'
+import type * as mpreg from '../../../src/index.ts'
 import { Matches } from '../../../src/jobs/server/events/matches.ts'
 import {
   TriggeredRuns,
@@ -8,6 +8,7 @@ import {
 } from '../../../src/jobs/server/events/triggered-runs.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { inSqlite, startNode } from '../../support/nodes.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { newName, useDatabase } from '../database-client/database.ts'
 import { DAY } from './model.ts'
 
@@ -18,7 +19,7 @@ const sleep = (run: mpreg.EventRunContext) => run.sleep('wait', DAY)
 
 function floodPromises(create: Create): void {
   it('accepts occasional events beside a flood over many keys, and lets them pass it', async () => {
-    const node = await startNode({ ...(await create()), defaults: '0.8' })
+    const node = await startNode(await create())
     for (const event of 'ab') await node.workflow(event, sleep, { on: { event, key: 'key' } }).ready
     await node.call('queue_update', QUEUE, { max_size: 1_000, max_in_flight: 1 })
     await node.call('queue_pause', QUEUE)
@@ -44,7 +45,7 @@ function floodPromises(create: Create): void {
 
 function matchPromises(create: Create): void {
   async function shop(more: object, receives: string[] = []) {
-    const node = await startNode({ ...(await create()), defaults: '0.8' })
+    const node = await startNode(await create())
     const on = { event: 'placed', key: 'key', ...more }
     await node.workflow('w', sleep, { on, receives, cancelOn: { event: 'left', match: 'user' } })
       .ready
@@ -97,8 +98,14 @@ function promises(create: Create): void {
 }
 
 describe('in memory', () => promises(async () => ({})))
-describe('in SQLite', () => promises(inSqlite))
+
+describe('in SQLite', () => {
+  sampleTests()
+  promises(inSqlite)
+})
+
 describe.runIf(isPostgresNeeded)('in PostgreSQL', () => {
+  sampleTests()
   const database = useDatabase()
   promises(async () => ({ databaseUrl: database.url, clusterId: newName() }))
 })

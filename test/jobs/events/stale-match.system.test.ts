@@ -12,7 +12,7 @@ const QUIET = {
 } as const
 
 it.each(STORAGES)('ignores the result of a delivery that has ended, in %s', async (_, create) => {
-  const node = await createNode({ ...QUIET, ...(await create()), defaults: '0.8' })
+  const node = await createNode({ ...QUIET, ...(await create()) })
   onTestFinished(() => node.stop())
   await node.start()
   await node.workflow('w', (run) => run.waitFor('moved'), {

@@ -9,7 +9,7 @@ const on = { event: 'placed', key: 'order' }
 const about = (text: string, lines: readonly string[]) => lines.filter((one) => one.includes(text))
 
 it('refuses a match or a pair of keys that cannot mean what it says', async () => {
-  const { node } = await setUp({ defaults: '0.8' })
+  const { node } = await setUp()
   const byUser = { event: 'left', match: 'user' }
   const debounce = { quietMs: 1, maxMs: 2 }
   const cases: [TriggerOptions, string][] = [
@@ -31,22 +31,6 @@ it('refuses a match or a pair of keys that cannot mean what it says', async () =
   node.workflow('w', () => {}, { on, cancelOn: { event: 'paid', key: 'ref', sameAs: 'order' } })
 })
 
-it('warns an older program once two of its keys turn out to differ', async () => {
-  const { fabric, node, warnings } = await setUp({ defaults: '0.7' })
-  node.workflow('mixed', () => {}, { on, cancelOn: { event: 'left', key: 'user' } })
-  node.workflow('meant', () => {}, {
-    on,
-    cancelOn: { event: 'left', key: 'user', sameAs: 'order' },
-  })
-  const counts: number[] = []
-  for (const data of [{}, { user: '1' }, { user: 2 }, { user: 3 }]) {
-    await fabric.settle(node.events.send('placed', { order: 1, ...data }))
-    await fabric.advance(1_000)
-    counts.push(about('the wrong runs', warnings()).length)
-  }
-  expect(counts).toEqual([0, 0, 1, 1])
-})
-
 it.each([0, 1])(
   'reports a wait for an event that node %i sends, and none for a signal',
   async (index) => {
@@ -64,48 +48,40 @@ it.each([0, 1])(
   },
 )
 
-it.each(['0.7', '0.8'] as const)(
-  'with %s, runs get a value that is parsed once',
-  async (defaults) => {
-    const order = z.object({
-      cart: z.object({ id: z.string().toLowerCase() }),
-      user: z.string().trim(),
-      plan: z.string().default('free'),
-      cents: z.number().transform(async (euros) => euros * 100),
-    })
-    const contract = defineContract({
-      events: { placed: order, moved: order },
-      workflows: { w: { input: order } },
-    })
-    using fabric = await createTestFabric({ nodes: 1, seed: 1, contract, settings: { defaults } })
-    const node = fabric.node(0)
-    const got: number[] = []
-    node.workflow(
-      'w',
-      async (run, { cents }) => void got.push(cents, (await run.waitFor('moved')).cents),
-      {
-        on: { event: 'placed', key: 'cart.id', where: { plan: 'free' }, fairKey: 'plan' },
-        receives: { event: 'moved', match: 'user' },
-      },
-    )
-    const isParsed = defaults === '0.8'
-    const data = { cart: { id: 'AB' }, user: ' ada', cents: 2 }
-    await fabric.settle(node.events.send('placed', isParsed ? data : { ...data, plan: 'free' }))
-    await fabric.settle(node.events.send('moved', isParsed ? { ...data, user: 'ada ' } : data))
-    await fabric.advance(5_000)
-    expect(got).toEqual([200, 200])
-    expect((await fabric.settle(node.jobs.list('workflow.w'))).jobs).toMatchObject([
-      { key: 'free' },
-    ])
-    const { runs } = await fabric.settle(node.workflows.list())
-    expect(runs).toMatchObject([{ eventKey: isParsed ? 'ab' : 'AB' }])
-    const lines = fabric.records(0).map(({ message }) => message)
-    expect(about('as it was sent', lines)).toHaveLength(isParsed ? 0 : 2)
-  },
-)
+it('gives triggers and runs a value that is parsed once', async () => {
+  const order = z.object({
+    cart: z.object({ id: z.string().toLowerCase() }),
+    user: z.string().trim(),
+    plan: z.string().default('free'),
+    cents: z.number().transform(async (euros) => euros * 100),
+  })
+  const contract = defineContract({
+    events: { placed: order, moved: order },
+    workflows: { w: { input: order } },
+  })
+  using fabric = await createTestFabric({ nodes: 1, seed: 1, contract })
+  const node = fabric.node(0)
+  const got: number[] = []
+  node.workflow(
+    'w',
+    async (run, { cents }) => void got.push(cents, (await run.waitFor('moved')).cents),
+    {
+      on: { event: 'placed', key: 'cart.id', where: { plan: 'free' }, fairKey: 'plan' },
+      receives: { event: 'moved', match: 'user' },
+    },
+  )
+  const data = { cart: { id: 'AB' }, user: ' ada', cents: 2 }
+  await fabric.settle(node.events.send('placed', data))
+  await fabric.settle(node.events.send('moved', { ...data, user: 'ada ' }))
+  await fabric.advance(5_000)
+  expect(got).toEqual([200, 200])
+  expect((await fabric.settle(node.jobs.list('workflow.w'))).jobs).toMatchObject([{ key: 'free' }])
+  const { runs } = await fabric.settle(node.workflows.list())
+  expect(runs).toMatchObject([{ eventKey: 'ab' }])
+})
 
 it('outlasts an outage of minutes with the retries that the guide for Inngest gives', async () => {
-  const { fabric, node, start } = await setUp({ defaults: '0.8' })
+  const { fabric, node, start } = await setUp()
   const endMs = fabric.nowMs + 224_000
   const save = () => (fabric.nowMs < endMs ? Promise.reject(new Error('down')) : 'saved')
   node.workflow('w', (run) => run.step('save', save), {
@@ -131,7 +107,7 @@ it('reports a wait in a workflow without triggers, if another node sends the eve
 })
 
 it('says where a misplaced option belongs, and which sameAs is wrong', async () => {
-  const { node } = await setUp({ defaults: '0.8' })
+  const { node } = await setUp()
   const cases: [object, string][] = [
     [{ on, debounce: { quietMs: 1 } }, 'on: { debounce }'],
     [{ on, match: 'user' }, 'cancelOn: { match }'],
@@ -145,7 +121,7 @@ it('says where a misplaced option belongs, and which sameAs is wrong', async () 
 })
 
 it('warns once when a starting event lacks a field that later events match', async () => {
-  const { fabric, node, warnings } = await setUp({ defaults: '0.8' })
+  const { fabric, node, warnings } = await setUp()
   const cancelOn = ['user', 'shop'].map((match) => ({ event: `${match}.left`, match }))
   node.workflow('w', () => {}, { on, cancelOn })
   const counts: number[] = []
@@ -159,7 +135,7 @@ it('warns once when a starting event lacks a field that later events match', asy
 })
 
 it("says that the name of a field does not begin with 'data.'", async () => {
-  const { fabric, node, warnings } = await setUp({ defaults: '0.8' })
+  const { fabric, node, warnings } = await setUp()
   node.workflow('w', () => {}, { on, cancelOn: { event: 'left', match: 'data.user' } })
   await fabric.settle(node.events.send('placed', { order: 1, user: 7 }))
   const left = await fabric.settle(node.events.send('left', { user: 7 }))
@@ -177,12 +153,7 @@ it('takes no key from a field that the schema has cleared', async () => {
   })
   const workflows = { byUser: { input: visit }, byCart: { input: visit } }
   const contract = defineContract({ events: { visit }, workflows })
-  using fabric = await createTestFabric({
-    nodes: 1,
-    seed: 1,
-    contract,
-    settings: { defaults: '0.8' },
-  })
+  using fabric = await createTestFabric({ nodes: 1, seed: 1, contract })
   const node = fabric.node(0)
   node.workflow('byUser', () => {}, { on: { event: 'visit', key: 'user' } })
   node.workflow('byCart', () => {}, { on: { event: 'visit', key: 'cart.id' } })

@@ -10,7 +10,7 @@ import { aroundWork, connect, connectCluster, type Node } from '../../../src/ind
 import { InjectMpreg, MPREG_NODE, MpregConsumer, MpregModule } from '../../../src/nestjs.ts'
 import { createNextNode } from '../../../src/next.ts'
 import * as postgres from '../../../src/postgres.ts'
-import { nodeWithNewDefaults, startSite, textsOf } from '../../integrations/ai/chat-site.ts'
+import { startSite, textsOf } from '../../integrations/ai/chat-site.ts'
 import { startProvider } from '../../integrations/ai/mock-provider.ts'
 import { APIS, type Api } from '../../integrations/ai/wire-formats.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
@@ -166,7 +166,7 @@ describe.runIf(isPostgresNeeded)('a hook', () => {
 })
 
 it("wraps the steps of a chat, and sees the provider's error as a cause", async () => {
-  const node = await nodeWithNewDefaults()
+  const node = await createNode(QUIET)
   const { errors } = record(node)
   const steps = new AsyncLocalStorage<string | undefined>()
   aroundWork(node, (work, next) => steps.run(work.step, next))

@@ -16,7 +16,6 @@ async function start(withholdErrorMessages: boolean | undefined, encryption?: En
   const lines: string[] = []
   const node = await createNode(
     {
-      defaults: '0.7',
       host: '127.0.0.1',
       port: 0,
       enableProposals: true,

@@ -50,7 +50,6 @@ export async function startSite({ clientOptions, nodeOptions, settings, storage 
   }
   const node = (await createNode(
     {
-      defaults: '0.7',
       name: 'shop-1',
       clusterId: CLUSTER,
       host: '127.0.0.1',

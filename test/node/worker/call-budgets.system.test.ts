@@ -10,9 +10,9 @@ import { CountingProxy } from '../../support/counting-proxy.ts'
 import { isPgBouncerNeeded, startPgBouncer } from '../storage/pgbouncer.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 
-const BUDGETS = { idle: 9, withLeases: 10, withDetectors: 14 }
+const BUDGETS = { idle: 9, withDetectors: 14 }
 /** Behind a pooler, each statement after the check of the schema has a `BEGIN` and a `COMMIT`. */
-const POOLED = { idle: 21, withLeases: 24, withDetectors: 36 }
+const POOLED = { idle: 21, withDetectors: 36 }
 const TRIES = 5
 const SCHEDULED = { forMs: 50_000, scheduled: true }
 
@@ -50,20 +50,17 @@ describe.runIf(isPostgresNeeded)('the statements of an idle call', { timeout: 12
     return { expectWithin, newWorker, worker }
   }
 
-  const cases = ([undefined, '0.7', '0.8'] as const).flatMap((defaults) =>
-    [10, 100].flatMap((workflows) =>
-      [false, true].map((hasTriggers) => ({ defaults, hasTriggers, workflows })),
-    ),
+  const cases = [10, 100].flatMap((workflows) =>
+    [false, true].map((hasTriggers) => ({ hasTriggers, workflows })),
   )
 
   it.each(cases)(
-    'stay within their budget, warm or cold (defaults $defaults, $workflows workflows, triggers $hasTriggers)',
-    async ({ defaults, ...workflows }) => {
-      const { expectWithin, newWorker, worker } = await setUp({ defaults }, workflows)
-      const budget = workflows.hasTriggers && defaults !== '0.8' ? BUDGETS.withLeases : BUDGETS.idle
-      await expectWithin(budget, () => worker.work(SCHEDULED))
-      await expectWithin(budget, () => worker.work({ forMs: 50_000 }))
-      await expectWithin(budget, async () => (await newWorker()).work(SCHEDULED))
+    'stay within their budget, warm or cold ($workflows workflows, triggers $hasTriggers)',
+    async (workflows) => {
+      const { expectWithin, newWorker, worker } = await setUp({}, workflows)
+      await expectWithin(BUDGETS.idle, () => worker.work(SCHEDULED))
+      await expectWithin(BUDGETS.idle, () => worker.work({ forMs: 50_000 }))
+      await expectWithin(BUDGETS.idle, async () => (await newWorker()).work(SCHEDULED))
     },
   )
 
@@ -71,9 +68,7 @@ describe.runIf(isPostgresNeeded)('the statements of an idle call', { timeout: 12
     'stay within their budget behind PgBouncer (triggers %s)',
     async (hasTriggers) => {
       const { expectWithin, worker } = await setUp({}, { hasTriggers, isPooled: true })
-      await expectWithin(hasTriggers ? POOLED.withLeases : POOLED.idle, () =>
-        worker.work(SCHEDULED),
-      )
+      await expectWithin(POOLED.idle, () => worker.work(SCHEDULED))
     },
   )
 
@@ -88,8 +83,7 @@ describe.runIf(isPostgresNeeded)('the statements of an idle call', { timeout: 12
   it.each([10, 100])(
     'stay within their budget with a round of the detectors and %i workflows',
     async (workflows) => {
-      const options = { alerting: {}, defaults: '0.8' } as const
-      const { expectWithin, newWorker, worker } = await setUp(options, { workflows })
+      const { expectWithin, newWorker, worker } = await setUp({ alerting: {} }, { workflows })
       await expectWithin(BUDGETS.withDetectors, () => worker.work(SCHEDULED))
       await expectWithin(BUDGETS.withDetectors, async () => (await newWorker()).work(SCHEDULED))
     },

@@ -6,7 +6,6 @@ import { createNextNode } from '../../../src/next.ts'
 import { WorkerSession } from '../../../src/node/worker/worker-session.ts'
 import { connect, type DatabaseWorkerOptions } from '../../../src/postgres.ts'
 import { poolOf, startNode, useDatabase } from '../../jobs/database-client/database.ts'
-import { startMonitored } from '../../support/monitored-node.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 import { ageDeployments } from './age-deployments.ts'
 
@@ -21,7 +20,7 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
     vi.restoreAllMocks()
   })
 
-  async function project(common: DatabaseWorkerOptions = { defaults: '0.8' }) {
+  async function project() {
     const databaseUrl = await database.another()
     const pool = poolOf(databaseUrl)
     const ran: string[] = []
@@ -37,7 +36,7 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
       on: TriggerOptions['on'],
       { maxSize = 100, ...more }: DatabaseWorkerOptions & { maxSize?: number } = {},
     ) {
-      const worker = await connect({ databaseUrl, release: id, ...common, ...more })
+      const worker = await connect({ databaseUrl, release: id, ...more })
       onTestFinished(() => worker.close())
       worker.workflow('welcome', (run) => run.step('mail', () => ran.push(id) && id), {
         on,
@@ -62,12 +61,6 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
           ({ event, key }: { event: string; key?: string }) => (key ? `${event}:${key}` : event),
         ),
     }
-  }
-
-  async function problemsIn(databaseUrl: string): Promise<() => Promise<string>> {
-    const laptop = await startMonitored({ databaseUrl, port: 0 })
-    onTestFinished(laptop.stop)
-    return async () => JSON.stringify((await laptop.json('/mgmt/v1/problems')).body)
   }
 
   it.each([
@@ -252,7 +245,6 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
       Reflect.deleteProperty(globalThis, Symbol.for('mpreg.next-node.serverless'))
       const mpreg = createNextNode({
         databaseUrl,
-        settings: { defaults: '0.8' },
         serverless: { after() {}, secret: 'unused', forMs: 60_000, deployment },
         async setup(node) {
           node.workflow('welcome', () => 1)
@@ -378,22 +370,6 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
     expect(await triggers()).toEqual(['ordered', 'posted', 'typed'])
   })
 
-  it('warn without the flag when an old instance undoes a trigger, and tell the doctor', async () => {
-    const { databaseUrl, instance, log, pass, triggers } = await project({ defaults: '0.7' })
-    const old = await instance('1', ['created'])
-    await old.work(REQUEST)
-    await (await instance('2', ['created', 'invited'])).work(REQUEST)
-    await old.work(REQUEST)
-    expect(log()).toBe('')
-    await pass()
-    await old.work(REQUEST)
-    expect(await triggers()).toEqual(['created'])
-    expect(log()).toContain(
-      "deployment 1 has undone the trigger of workflow 'welcome' for event 'invited'",
-    )
-    await expect.poll(await problemsIn(databaseUrl), { interval: 500 }).toContain('trigger_undone')
-  })
-
   describe('that are previews', () => {
     const PREVIEW = { deployment: { preview: true } }
     const REFUSED = { code: 'preview_refused' }
@@ -436,17 +412,6 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
       await (await instance('a', [], { deployment })).work(REQUEST)
       expect(ran).toEqual(['a'])
       await expect((await instance('b', [], PREVIEW)).work(REQUEST)).rejects.toMatchObject(REFUSED)
-    })
-
-    it('work without the flag, but warn and tell the doctor', async () => {
-      const { databaseUrl, instance, log, ran } = await project({ defaults: '0.7' })
-      await (await instance('main', [])).workflows.start('welcome', null)
-      await (await instance('branch', [], PREVIEW)).work(REQUEST)
-      expect(ran).toEqual(['branch'])
-      expect(log()).toMatch(/deployment branch is a preview.*defaults: '0.8'/)
-      await expect
-        .poll(await problemsIn(databaseUrl), { interval: 500 })
-        .toContain('preview_shares_database')
     })
   })
 

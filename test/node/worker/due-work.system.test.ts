@@ -3,9 +3,10 @@
  * thing due for a worker that is warm and otherwise idle, so it fails if the call overlooks that.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { connect, type DatabaseWorkerOptions } from '../../../src/postgres.ts'
+import { connect } from '../../../src/postgres.ts'
 import { inTransaction, poolOf, useDatabase } from '../../jobs/database-client/database.ts'
 import { CountingProxy } from '../../support/counting-proxy.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 import { ageDeployments } from './age-deployments.ts'
 
@@ -19,13 +20,13 @@ type World = Awaited<ReturnType<typeof createWorld>>
 type Case = (world: World) => Promise<() => boolean | Promise<boolean>>
 
 /** `worker` serves the queue `mine` and the workflow `wait`. It does not serve `foreign`. */
-async function createWorld(databaseUrl: string, options: DatabaseWorkerOptions = {}) {
+async function createWorld(databaseUrl: string) {
   const proxy = await CountingProxy.start(databaseUrl)
   onTestFinished(() => proxy[Symbol.asyncDispose]())
   const pool = poolOf(databaseUrl)
   const seen: unknown[] = []
   async function newWorker(url = databaseUrl) {
-    const worker = await connect({ ...options, databaseUrl: url })
+    const worker = await connect({ databaseUrl: url })
     onTestFinished(() => worker.close())
     return worker
   }
@@ -81,10 +82,9 @@ function endForeignJobs({ elsewhere }: World, count: number) {
   })
 }
 
-/** Leaves failed runs of a queue that keeps them. */
-function failForeignRuns({ elsewhere }: World, count: number, limits: object = {}) {
+/** Leaves failed runs of a workflow that the worker does not serve. */
+function failForeignRuns({ elsewhere }: World, count: number, queue: object = {}) {
   return elsewhere(async (instance) => {
-    const queue = { keepFailedRuns: true, ...limits }
     instance.workflow('failing', fail, { onError() {}, queue })
     for (let at = 0; at < count; at++) await instance.workflows.start('failing', at)
   })
@@ -356,8 +356,7 @@ const RECORDS: Record<string, Case> = {
 
 describe.runIf(isPostgresNeeded)('a warm and otherwise idle worker', { timeout: 120_000 }, () => {
   const database = useDatabase()
-  const newWorld = async (options: DatabaseWorkerOptions = { defaults: '0.8' }) =>
-    createWorld(await database.another(), options)
+  const newWorld = async () => createWorld(await database.another())
 
   async function expectDone(arrange: Case, world: World): Promise<void> {
     await world.idleCall()
@@ -371,15 +370,13 @@ describe.runIf(isPostgresNeeded)('a warm and otherwise idle worker', { timeout: 
     expectDone(arrange, await newWorld()),
   )
 
-  it.each(Object.entries(UPKEEP))('deals with %s in any queue', async (_, arrange) =>
+  it.each(sampleOf(Object.entries(UPKEEP)))('deals with %s in any queue', async (_, arrange) =>
     expectDone(arrange, await newWorld()),
   )
 
-  describe.each([undefined, '0.8'] as const)('with the defaults %s', (defaults) => {
-    it.each(Object.entries(RECORDS))('takes care of %s', async (_, arrange) =>
-      expectDone(arrange, await newWorld({ defaults })),
-    )
-  })
+  it.each(sampleOf(Object.entries(RECORDS)))('takes care of %s', async (_, arrange) =>
+    expectDone(arrange, await newWorld()),
+  )
 
   it('stays idle beside work that is not due or not its own, and says when the next is due', async () => {
     const world = await newWorld()

@@ -10,6 +10,7 @@ import { connect } from '../../../src/postgres.ts'
 import { newName, startNode } from '../../jobs/database-client/database.ts'
 import { defined, sometimes } from '../../jobs/queue/model/operations.ts'
 import { ReferenceQueue } from '../../jobs/queue/model/reference-queue.ts'
+import { sampled } from '../../support/sampled.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 import { rentPostgres } from '../storage/rented-postgres.ts'
 
@@ -123,6 +124,6 @@ describe.runIf(isPostgresNeeded)('a worker accepts and delivers what the model d
         expect(inLanes(seen)).toEqual(inLanes(expected))
       }
     })
-    await fc.assert(property, { numRuns: 10, endOnFailure: true })
+    await fc.assert(property, { numRuns: sampled(10), endOnFailure: true })
   })
 })

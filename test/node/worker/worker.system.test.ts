@@ -93,12 +93,6 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     const run = await worker.workflows.start('wait', null, { timeoutMs: 2_000 })
     expect(await worker.work(AMPLE)).toMatchObject({ nextDueAt: null })
     expect(await run.status()).toMatchObject({ state: 'cancelled' })
-
-    // Nodes of 0.6.0 take the runs of all clusters, so each of them must get its turn.
-    const pool = poolOf(server.url)
-    const take = async () =>
-      (await pool.query<{ job_id: string }>('SELECT job_id FROM mpreg.take_overdue(200, 0)')).rows
-    expect(new Set([...(await take()), ...(await take())].map((row) => row.job_id)).size).toBe(250)
   })
 
   it.each(['UTF8', 'SQL_ASCII'])('resumes a run with any name in %s', async (encoding) => {
@@ -384,7 +378,7 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     const closed = worker.close()
     setImmediate(() => working.resolve('worker'))
     await Promise.all([closed, work])
-    const node = await startNode(server.url, { clusterId, defaults: '0.6' })
+    const node = await startNode(server.url, { clusterId })
     onTestFinished(() => node.stop())
     node.workflow('relay', async (run) => [
       await run.step('a', () => 'node'),

@@ -16,7 +16,7 @@ describe.runIf(isPostgresNeeded)('the health of a worker', () => {
   }
 
   it("does not depend on another application's scheduler", async () => {
-    const options = { clusterId: newName(), defaults: '0.8' } as const
+    const options = { clusterId: newName() } as const
     const [shop, blog] = [await workerOf('order', options), await workerOf('post', options)]
     await shop.work(SCHEDULED)
     await blog.work({ forMs: 60_000 })

@@ -62,7 +62,7 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     return book.present()
   }
 
-  async function watch(clusterId: string, defaults: '0.7' | '0.8' = '0.8', more: object = {}) {
+  async function watch(clusterId: string, more: object = {}) {
     const settings = { databaseUrl: database.url, clusterId, port: 0, monitoringPort: 0 }
     const path = join(await mkdtemp(join(tmpdir(), 'mpreg-alerts-')), 'alerts.jsonl')
     onTestFinished(() => rm(dirname(path), { recursive: true, force: true }))
@@ -73,7 +73,6 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     const node = await startMonitored({
       ...settings,
       alerting,
-      defaults,
       monitoringToken: TOKEN,
       ...more,
     })
@@ -208,7 +207,7 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
       'Error [no route] (message withheld).',
     ],
   ])('report the %s dead letters of a single call', async (_, encryption, error) => {
-    const { clusterId, worker } = await newWorker({ defaults: '0.8', encryption })
+    const { clusterId, worker } = await newWorker({ encryption })
     await worker.declareQueue('mails', { maxRetries: 0 })
     const fail = () => Promise.reject(new RangeError('no route to ada@example.com'))
     worker.consume('mails', fail, { onError() {} })
@@ -227,8 +226,8 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
   })
 
   it("judge each queue's dead letters by the rhythm of its own worker", async () => {
-    const { clusterId, worker: nightly } = await newWorker({ defaults: '0.8', name: 'nightly' })
-    const { worker } = await newWorker({ clusterId, defaults: '0.8' })
+    const { clusterId, worker: nightly } = await newWorker({ name: 'nightly' })
+    const { worker } = await newWorker({ clusterId })
     const nowMs = Date.now()
     onTestFinished(() => void vi.useRealTimers())
     for (const [one, queue] of [
@@ -250,7 +249,7 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
   })
 
   it('report a full queue', async () => {
-    const { clusterId, worker } = await newWorker({ defaults: '0.8' })
+    const { clusterId, worker } = await newWorker()
     await worker.declareQueue('mails', { maxSize: 2 })
     worker.consume('mails', () => {})
     for (const payload of [1, 2]) await worker.send('mails', payload, { delaySeconds: 3_600 })
@@ -261,9 +260,9 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
   })
 
   it('report the runs that a rollback has left without a worker', async () => {
-    const newer = await newWorker({ defaults: '0.8', release: 'r2' })
+    const newer = await newWorker({ release: 'r2' })
     const { clusterId } = newer
-    const older = await newWorker({ clusterId, defaults: '0.8', release: 'r1' })
+    const older = await newWorker({ clusterId, release: 'r1' })
     for (const { worker } of [older, newer]) worker.workflow('invoice', () => {})
     newer.worker.workflow('refund', () => {})
     await newer.worker.work(CALL)
@@ -304,7 +303,7 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
 
   it('alert through a younger replica if the oldest has no channel', async () => {
     const clusterId = await clusterWithFailures()
-    const oldest = await watch(clusterId, '0.8', { alerting: undefined })
+    const oldest = await watch(clusterId, { alerting: undefined })
     const younger = await watch(clusterId)
     // The younger replica leaves the alert to the oldest for a minute.
     const afterItsMinute = { ...PATIENTLY, timeout: PATIENTLY.timeout + 60_000 }
@@ -325,15 +324,12 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     expect(second.sent()).toBe(false)
   })
 
-  it('have one owner of their problems, and a node with older defaults judges only their calls', async () => {
+  it('have one owner of their problems', async () => {
     const clusterId = await clusterWithFailures()
     const codesAt = async (node: Awaited<ReturnType<typeof watch>>) =>
       (await node.problems()).map(({ code }) => code)
-    const older = await watch(clusterId, '0.7')
-    expect((await older.get('/workers')).workers).toHaveLength(1)
-    expect(await codesAt(older)).not.toContain('work_failing')
-    await older.stop()
     const [first, second] = [await watch(clusterId), await watch(clusterId)]
+    expect((await first.get('/workers')).workers).toHaveLength(1)
     await vi.waitFor(async () => {
       for (const node of [first, second]) expect(await codesAt(node)).toContain('work_failing')
       expect([first.sent(), second.sent()]).toEqual([true, false])
@@ -395,7 +391,7 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
   })
 
   it('have one critical problem for a step that always fails, with a trace', async () => {
-    const { clusterId, worker } = await newWorker({ defaults: '0.8' })
+    const { clusterId, worker } = await newWorker()
     function charge(): never {
       throw new Error('the account is suspended')
     }
@@ -422,16 +418,13 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     expect(trace.missing).toBeUndefined()
   })
 
-  it.each([{ defaults: '0.7' }, { defaults: '0.8', storeEvidence: false }] as const)(
-    'store no trace with %j',
-    async (options) => {
-      const { clusterId, worker } = await newWorker(options)
-      worker.consume('mails', () => Promise.reject(new Error('no route')), { onError() {} })
-      await worker.declareQueue('mails', { maxRetries: 0 })
-      await worker.submit('mails', 1)
-      await worker.work(CALL)
-      expect(await pairs(clusterId, 'worker_history')).not.toEqual([])
-      expect(await pairs(clusterId, 'evidence')).toEqual([])
-    },
-  )
+  it('store no trace with storeEvidence: false', async () => {
+    const { clusterId, worker } = await newWorker({ storeEvidence: false })
+    worker.consume('mails', () => Promise.reject(new Error('no route')), { onError() {} })
+    await worker.declareQueue('mails', { maxRetries: 0 })
+    await worker.submit('mails', 1)
+    await worker.work(CALL)
+    expect(await pairs(clusterId, 'worker_history')).not.toEqual([])
+    expect(await pairs(clusterId, 'evidence')).toEqual([])
+  })
 })

@@ -58,9 +58,9 @@ class World {
   }
 
   /** Returns a further judge, whose clock may be ahead. */
-  judge({ aheadSeconds = 0, judgesWorkerHistory = true } = {}): WorkerJudge {
+  judge({ aheadSeconds = 0 } = {}): WorkerJudge {
     const clock = { ...this.#env.clock, wall: () => this.now + aheadSeconds }
-    return new WorkerJudge({ ...this.#env, clock }, { clusterId: 'shop' }, { judgesWorkerHistory })
+    return new WorkerJudge({ ...this.#env, clock }, { clusterId: 'shop' })
   }
 
   /** Lets time pass, in which a judge reads as often as a node. Returns its last codes. */
@@ -371,15 +371,6 @@ describe('the judge of workers', () => {
     await play(world)
     expect(await world.verdict()).toEqual(finds)
     expect(await world.words()).toMatch(says)
-  })
-
-  it('judges only the calls, unless it is asked to judge the history', async () => {
-    const world = new World()
-    await world.calls(2, { rows: rowsOf({ failed: 3 }) })
-    await world.calls(2, killed)
-    expect(await world.watch(world.judge({ judgesWorkerHistory: false }), 0)).toEqual([
-      'worker_killed',
-    ])
   })
 
   it.each([-30, 0, 10, 45, 200])(

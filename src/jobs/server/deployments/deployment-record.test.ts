@@ -36,6 +36,14 @@ describe('the record of deployments', () => {
     )
   })
 
+  it('leaves the triggers of a stored entry with hasLeases to its leases', () => {
+    const stored = { ...deployment(1), seenMs: 0, scheduledMs: 0, hasLeases: true }
+    const record = readRecord(JSON.stringify({ live: [stored], replaced: [] }))
+    expect(triggersIn(record)).toBeUndefined()
+    const next = recordAfter(record, deployment(2), { beganMs: 1, isScheduled: false })
+    expect(triggersIn(next)).toBe(deployment(2).triggers)
+  })
+
   it('takes a slow call of the scheduler for no rollback', () => {
     const [old, next] = [deployment(1), deployment(2)]
     let record = recordAfter(readRecord(undefined), old, { beganMs: 0, isScheduled: true })
