@@ -8,7 +8,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Pool } from 'pg'
 import { gathered } from '../../src/core/storage/postgres/gather.ts'
-import { APPLIES_EVENTS } from '../../src/jobs/storage/postgres/life-cycle.ts'
 import { createBenchNode } from '../node.ts'
 import { INPUT, QUEUE, RESULT, serveLibrary } from '../postgres-role.ts'
 
@@ -26,7 +25,7 @@ const { number: queue } = found.rows[0] as { number: number }
 
 const DEADLINE = "now() + interval '30 s'"
 const REMOVE = `removed AS (
-  DELETE FROM mpreg.message WHERE id = ANY ($1::bigint[]) AND ${APPLIES_EVENTS} RETURNING name)`
+  DELETE FROM mpreg.message WHERE id = ANY ($1::bigint[]) RETURNING name)`
 const SETTLE =
   work === 'message'
     ? REMOVE
@@ -42,7 +41,6 @@ const insert = (delivery: string): string => `
     pushed_for, attempt, consumers, due)
   SELECT ${queue}, name, '${QUEUE}', 0, body, ${work !== 'message'}, 4, 30, 30, ${delivery}
   FROM unnest($2::text[], $3::text[]) AS sent (name, body)
-  WHERE ${APPLIES_EVENTS}
   RETURNING id`
 const INSERT = insert(side === 'both' ? `1, '{bare}', ${DEADLINE}` : '0, NULL, NULL')
 const FETCH = `

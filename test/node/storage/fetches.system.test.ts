@@ -126,8 +126,8 @@ describe.runIf(isPostgresNeeded)('fetches from PostgreSQL', () => {
             )
           if (does === 'begin')
             await application.query(`BEGIN; INSERT INTO mpreg.message
-              (queue, name, topic, rank, body, deliveries_max, pulled_for, pushed_for)
-              VALUES (${queue}, '${sent}', 't', ${rank}, '${sent++}', 2, 600, 600)`)
+              (queue, name, topic, rank, body, is_job, deliveries_max, pulled_for, pushed_for)
+              VALUES (${queue}, '${sent}', 't', ${rank}, '${sent++}', false, 2, 600, 600)`)
           if (does === 'commit') await application.query('COMMIT')
           if (does === 'advance') await store.cursors.advance()
           if (JSON.parse(store.cursors.spansOf(queue)).length > 3) skipping++

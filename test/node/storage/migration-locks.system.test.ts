@@ -1,6 +1,8 @@
 /** The locks that migrations take, and how they treat the sessions of running nodes. */
 import { Pool } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { LAST_MIGRATION } from '../../../src/core/storage/postgres/schema-version.ts'
+import { FUNCTIONS } from '../../../src/node/storage/postgres/functions/all.ts'
 import { MIGRATIONS } from '../../../src/node/storage/postgres/migrations/all.ts'
 import type { Migration } from '../../../src/node/storage/postgres/migrations/migration.ts'
 import { migrate } from '../../../src/node/storage/postgres/schema.ts'
@@ -21,6 +23,16 @@ const DECLARED: Readonly<Record<string, string>> = {
   ShareRowExclusiveLock: 'SHARE ROW EXCLUSIVE',
   ExclusiveLock: 'ACCESS EXCLUSIVE',
   AccessExclusiveLock: 'ACCESS EXCLUSIVE',
+}
+
+/**
+ * Dropping a trigger takes a stronger lock than finding none. So before these migrations, the test
+ * creates the triggers that the functions of an earlier release would have left.
+ */
+const LEFT_BEFORE: Readonly<Record<number, string>> = {
+  142: `CREATE TRIGGER older_fork BEFORE UPDATE ON mpreg.job FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
+    CREATE TRIGGER older_outcome BEFORE UPDATE ON mpreg.job_part FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()`,
+  [LAST_MIGRATION]: FUNCTIONS,
 }
 
 describe.runIf(isPostgresNeeded)('a migration', () => {
@@ -57,6 +69,7 @@ describe.runIf(isPostgresNeeded)('a migration', () => {
       const { rows: tables } = await client.query<{ oid: number }>(
         "SELECT oid FROM pg_class WHERE relnamespace = 'mpreg'::regnamespace AND relkind = 'r'",
       )
+      await client.query(LEFT_BEFORE[number] ?? '')
       await client.query(`BEGIN; ${sql}`)
       const { rows } = await client.query<{ name: string; mode: string }>(
         `SELECT relname AS name, mode FROM pg_locks JOIN pg_class ON oid = relation
@@ -96,7 +109,7 @@ describe.runIf(isPostgresNeeded)('a migration', () => {
     const migrateOften = async () => {
       for (let number = 901; number < 906; number++) {
         const sql = ALTER_TWO.sql.replaceAll('added', `added${number}`)
-        await migrate(migrating, 'the database', [{ ...ALTER_TWO, number, sql }])
+        await migrate(migrating, 'the database', { migrations: [{ ...ALTER_TWO, number, sql }] })
       }
     }
     const migrated = migrateOften().finally(() => {
@@ -117,7 +130,7 @@ describe.runIf(isPostgresNeeded)('a migration', () => {
     const holders = () =>
       watcher.query("SELECT FROM pg_locks WHERE relation = 'mpreg.pair'::regclass")
     await Promise.race([reported, expect.poll(async () => (await holders()).rows).not.toEqual([])])
-    await Promise.all([migrate(migrating, 'the database', [ALTER_TWO]), reported])
+    await Promise.all([migrate(migrating, 'the database', { migrations: [ALTER_TWO] }), reported])
     await migrating.query('SELECT added FROM mpreg.log')
   })
 })

@@ -1,10 +1,8 @@
 /** The functions and constraints of the schema in PostgreSQL. */
 import { createHash } from 'node:crypto'
-import * as fc from 'fast-check'
 import { Pool } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Node } from '../../../src/index.ts'
-import { JOB_WAITER_HEADER, RUN_NESTED_HEADER } from '../../../src/jobs/wire/index.ts'
 import { FUNCTIONS } from '../../../src/node/storage/postgres/functions/all.ts'
 import { MIGRATIONS } from '../../../src/node/storage/postgres/migrations/all.ts'
 import { startQueueNode } from '../../jobs/queue/start-queue-node.ts'
@@ -15,7 +13,7 @@ type Explained = { 'QUERY PLAN': [{ Plan: Record<string, number> }] }
 it('defines the functions under a new number whenever they change after a release', () => {
   const { number, sql } = MIGRATIONS.at(-1) ?? {}
   const hash = createHash('sha256').update(FUNCTIONS).digest('hex').slice(0, 12)
-  expect([number, sql === FUNCTIONS, hash]).toEqual([141, true, 'd7979c0cd03a'])
+  expect([number, sql === FUNCTIONS, hash]).toEqual([143, true, 'ba88ca18de99'])
 })
 
 describe.runIf(isPostgresNeeded)('the schema', () => {
@@ -40,8 +38,10 @@ describe.runIf(isPostgresNeeded)('the schema', () => {
     [...FUNCTIONS.matchAll(pattern)].map(([, name]) => name).sort()
 
   it('has no function or trigger whose body is only in a migration', async () => {
+    // Only migration 142 and the statements of release 0.8.0 use these two.
     expect(
-      await names("SELECT proname AS name FROM pg_proc WHERE pronamespace = 'mpreg'::regnamespace"),
+      await names(`SELECT proname AS name FROM pg_proc WHERE pronamespace = 'mpreg'::regnamespace
+        AND proname NOT IN ('facts_in_headers', 'message_option')`),
     ).toEqual(defined(/CREATE OR REPLACE FUNCTION mpreg\.(\w+)/g))
     expect(await names('SELECT tgname AS name FROM pg_trigger WHERE NOT tgisinternal')).toEqual(
       defined(/CREATE (?:CONSTRAINT )?TRIGGER (\w+)/g),
@@ -101,35 +101,6 @@ describe.runIf(isPostgresNeeded)('the schema', () => {
     const left = `SELECT state, m.id FROM mpreg.job LEFT JOIN mpreg.message m USING (queue, name)
       WHERE name = $1`
     expect((await pool.query(left, [id])).rows).toEqual([{ state: 'removed', id: null }])
-  })
-
-  it('finds the same facts in the message of an older node as a node now states', async () => {
-    await node.declareQueue('workflow.facts')
-    const text = fc.string({ unit: 'grapheme', minLength: 1, maxLength: 3 })
-    const headers = fc.record(
-      {
-        [JOB_WAITER_HEADER]: fc.string({ minLength: 1 }),
-        [RUN_NESTED_HEADER]: fc.constant('1'),
-        traceparent: fc.constant(`00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`),
-        other: fc.constant(`"${RUN_NESTED_HEADER}":"1"`),
-      },
-      { requiredKeys: [] },
-    )
-    const options = fc.record({ headers, replaceKey: text, user: text }, { requiredKeys: [] })
-    for (const given of await fc.sample(options, { numRuns: 100, seed: 1 }))
-      await node.workflows.start('facts', { [RUN_NESTED_HEADER]: '1' }, given)
-    const read = async () =>
-      (
-        await pool.query<{ stated: object; found: object }>(`
-          SELECT job_facts AS stated, mpreg.facts_in_headers(m.name, body) AS found
-          FROM mpreg.message m JOIN mpreg.queue q ON q.number = m.queue
-          WHERE q.name = 'workflow.facts'`)
-      ).rows
-    await vi.waitUntil(async () => (await read()).some(({ found }) => 'rivals' in found), 20_000)
-    const rows = await read()
-    const withFacts = rows.filter(({ stated }) => stated !== null)
-    expect(withFacts.length).toBeGreaterThan(20)
-    expect(withFacts.map(({ found }) => found)).toEqual(withFacts.map(({ stated }) => stated))
   })
 
   it('gives a slot at a cost that does not grow with the number of keys that wait', async () => {

@@ -191,14 +191,14 @@ describe.runIf(isPostgresNeeded)('PostgreSQL', () => {
       const pool = new Pool({ connectionString: url })
       const client = await pool.connect()
       try {
-        await migrate(client, 'the database', [...MIGRATIONS, ...more])
+        await migrate(client, 'the database', { migrations: [...MIGRATIONS, ...more] })
       } finally {
         client.release()
         await pool.end()
       }
     }
 
-    it('applies each migration once, replaces functions, and stays open to older releases', async () => {
+    it('applies each migration once, replaces functions, and stays open to the last release', async () => {
       const url = await createDatabase()
       await migrateWith(url, answer(901, 1))
       await migrateWith(url, answer(901, 0), answer(902, 2))

@@ -258,8 +258,8 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
     expect((await agent.call('problems')).text).not.toContain('encryption_key_unusable')
   })
 
-  it('reads the schema of release 0.7.0, and neither migrates nor changes it', async () => {
-    const release = await import(buildRelease('0.7.0').module('postgres.js'))
+  it('reads the schema of release 0.8.0, and neither migrates nor changes it', async () => {
+    const release = await import(buildRelease('0.8.0').module('postgres.js'))
     const old = await workersDatabase(server, { release })
     const { look, mpreg } = project()
     const env = { DATABASE_URL: old.url }
@@ -274,8 +274,8 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
       failure('schema of an earlier release'),
     )
     expect(old.dump()).toBe(before)
-    await old.sql('DELETE FROM mpreg.migration WHERE number > 120')
-    expect(await mpreg('doctor', env)).toMatchObject(failure('0.6.0 or earlier'))
+    await old.sql('DELETE FROM mpreg.migration WHERE number > 130')
+    expect(await mpreg('doctor', env)).toMatchObject(failure('older than 0.8.0'))
     await old.sql('UPDATE mpreg.format SET format = 99')
     expect(await mpreg('doctor', env)).toMatchObject(failure('run the newer release'))
   })

@@ -7,7 +7,9 @@ import { StorageError } from '../errors.ts'
  */
 export const FORMAT = 2
 /** The number of the last migration. All missing ones are applied together. */
-export const LAST_MIGRATION = 141
+export const LAST_MIGRATION = 143
+/** The last migration of release 0.8.0, which may run beside this one. */
+export const LAST_MIGRATION_OF_0_8 = 141
 
 /** @throws {StorageError} If a newer release has locked this one out. */
 export function checkFormat(format: number, place: string): void {

@@ -21,6 +21,3 @@ export function jobWaitReason(queue: string): string {
   const child = workflowOfQueue(queue)
   return child === undefined ? `job of queue '${queue}'` : `workflow '${child}'`
 }
-
-/** A regular expression for those labels, which PostgreSQL understands too. */
-export const JOB_WAIT_PATTERN = "^(job of queue|workflow) '"

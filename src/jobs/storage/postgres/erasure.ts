@@ -13,7 +13,6 @@ import {
 } from '../../wire/index.ts'
 import { TOMBSTONE_LOCK } from './functions/erasure.ts'
 import { timeAt } from './job-statements.ts'
-import { APPLIES_EVENTS } from './life-cycle.ts'
 
 interface Jobs {
   readonly queue: number
@@ -112,7 +111,7 @@ const readOnceBlocked = statement<Instances, { readonly message: string }>(`
 /** The count makes the statement lock the messages before their jobs, as all statements do. */
 const deleteJobs = statement<Instances, { readonly name: string }>(`
   WITH messages AS (
-    DELETE FROM mpreg.message WHERE id = ANY (ARRAY(SELECT id FROM ${rowsOf('message')})) AND ${APPLIES_EVENTS}
+    DELETE FROM mpreg.message WHERE id = ANY (ARRAY(SELECT id FROM ${rowsOf('message')}))
     RETURNING id),
   gone AS (
     DELETE FROM mpreg.job
@@ -150,7 +149,7 @@ const countMessages = statement<Selection, Counts>(`SELECT ${COUNTS} FROM ${TAGG
 const deleteMessages = statement<Selection, Counts>(`
   WITH gone AS (
     DELETE FROM mpreg.message
-    WHERE id = ANY (ARRAY(SELECT id FROM ${TAGGED} LIMIT ${ERASED_AT_ONCE})) AND ${APPLIES_EVENTS}
+    WHERE id = ANY (ARRAY(SELECT id FROM ${TAGGED} LIMIT ${ERASED_AT_ONCE}))
     RETURNING name, fair_key AS key, died),
   ${FORGET}
   SELECT ${COUNTS} FROM gone`)

@@ -17,7 +17,6 @@ import type { AcknowledgementBatches } from './acknowledgements.ts'
 import type { Cursors } from './cursors.ts'
 import { type InsertingFetch, insertFairly, insertPlainly } from './inserting-fetches.ts'
 import { type MessageOffer, Offers } from './offers.ts'
-import { KNOWS_ENCRYPTION } from './older-rows.ts'
 import type {
   PostgresAdded,
   PostgresMessage,
@@ -345,7 +344,7 @@ const LOST_MAX = 10_000
  */
 class LostFetches {
   /** The token of a fetch is also that of its deliveries, so those of all nodes differ. */
-  readonly #prefix = KNOWS_ENCRYPTION + randomBytes(6).toString('base64url')
+  readonly #prefix = randomBytes(6).toString('base64url')
   #count = 0
   /** Maps each token to the time until which it is sought, once the database has answered. */
   readonly #lost = new Map<string, number | undefined>()

@@ -7,7 +7,7 @@ import { JOB_PARTS, type JobPart, numberedPart } from '../job-table.ts'
 import { isClaimed } from './functions/fragments.ts'
 import type { NewJobSignal } from './job-signals.ts'
 import { milliseconds } from './job-statements.ts'
-import { APPLIES_EVENTS, EVENTS } from './life-cycle.ts'
+import { EVENTS } from './life-cycle.ts'
 import type { PostgresClaim } from './queue-store-types.ts'
 import { READY } from './statements/message-states.ts'
 import { locked } from './statements/spans.ts'
@@ -88,8 +88,7 @@ const absorbFollowers = statement<Claimed & Columns, { readonly isAllowed: boole
   allowed AS MATERIALIZED (
     SELECT FROM holder
     WHERE (SELECT count(*) FROM followers) = cardinality(@ids)
-      AND (SELECT count(*) FROM recipients) = cardinality(@recipients)
-      AND ${APPLIES_EVENTS}),
+      AND (SELECT count(*) FROM recipients) = cardinality(@recipients)),
   removed AS (
     DELETE FROM mpreg.message WHERE id = ANY (ARRAY(SELECT id FROM followers, allowed))),
   attempts AS MATERIALIZED (

@@ -14,7 +14,6 @@ import {
   type PostgresBlockedJob,
   timeAt,
 } from './job-statements.ts'
-import { APPLIES_EVENTS } from './life-cycle.ts'
 import { PostgresPendingStarts } from './pending-starts.ts'
 
 export interface NewJobSignal {
@@ -146,8 +145,7 @@ const beginBy = (call: string): string => `
       (SELECT submitted + interval '1 ms' FROM mpreg.job WHERE queue = @queue AND name = @id))) THEN false
     WHEN @tags::jsonb IS NULL THEN true
     ELSE mpreg.tag_job(@queue, @id, @tags)
-  END AS "isBegun"
-  WHERE ${APPLIES_EVENTS}`
+  END AS "isBegun"`
 
 const NEW_RUN = `@queue, @id, ${timeAt('@endedMs')}, @message, @jobKey, @traceId,
       @key, @name, @value, @start, @inherited::text[]`

@@ -6,7 +6,6 @@ import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { Lender } from '../../wire/index.ts'
 import { HAS_TICKET } from './functions/fragments.ts'
 import { IS_INSTANCE, type OneInstance } from './job-statements.ts'
-import { IS_WAIT_FOR_JOB } from './older-rows.ts'
 
 /**
  * A subquery for the open jobs of a queue in these stages, through `job_slot_line`. It probes the
@@ -130,7 +129,8 @@ const readBlockers = statement<{ queue: number; id: string }, { ids: string | nu
       SELECT FROM mpreg.slot_change change WHERE change.queue = @queue
         AND (change.key IS NULL OR change.key = j.slot_key OR change.rivals = j.slot_rivals))`)
 
-const WAITS_FOR_JOB = `state = 'suspended' AND wake IS NULL AND ${IS_WAIT_FOR_JOB}`
+const WAITS_FOR_JOB =
+  "state = 'suspended' AND wake IS NULL AND (envelope->'wait'->'isForJob')::boolean"
 
 const lastWaitingKey = (key: string) => `(
       SELECT slot_key FROM ${inStage('waiting', key)} ORDER BY slot_key DESC LIMIT 1)`

@@ -10,8 +10,7 @@ import {
   type ScannedJob,
 } from '../job-table.ts'
 import { DELIVERED_AT, IS_START, isClaimed } from './functions/fragments.ts'
-import { APPLIES_EVENTS, EVENTS, WITHOUT_MESSAGE } from './life-cycle.ts'
-import { afterOf, isJob } from './older-rows.ts'
+import { EVENTS, WITHOUT_MESSAGE } from './life-cycle.ts'
 import type { PostgresClaim } from './queue-store-types.ts'
 import { UNRESERVED } from './statements/dead-letters.ts'
 
@@ -120,7 +119,10 @@ const SCANNED = `j.name AS id, ${STATE} AS state, j.key, j.trace AS "traceId", j
   j.reason, ${ATTEMPTS} AS attempts, ${milliseconds('j.submitted')} AS "submittedMs",
   ${milliseconds('coalesce(j.ended, j.submitted)')} AS "sinceMs", j.tags::text AS tags`
 
-/** Release 0.3.0 keeps the results of dependencies in the column `results` instead of in parts. */
+/** A job that release 0.8.0 completes with an encrypted result has this text instead of null. */
+const AFTER = "nullif(j.after, 'encrypted result')"
+
+/** A stored job may have the results of its dependencies in the column `results`, not in parts. */
 const partsOf = (queue: string, id: string) => `(
     SELECT name, value FROM mpreg.job_part WHERE queue = ${queue} AND job = ${id}
     UNION ALL
@@ -143,8 +145,8 @@ export const readJobs = statement<
          ${milliseconds('j.ended')} AS "sinceMs",
          ${ATTEMPTS} AS attempts, to_json(j.progress)::text AS progress,
          j.progress_count AS "progressCount", j.signals, j.result, j.error, j.reason,
-         ${afterOf('j')} AS after,
-         CASE WHEN ${afterOf('j')} IS NOT NULL THEN (
+         ${AFTER} AS after,
+         CASE WHEN ${AFTER} IS NOT NULL THEN (
            SELECT json_agg(name)::text FROM ${partsOf('j.queue', 'j.name')}
            WHERE starts_with(name, 'input/dependency/')) END AS outcomes
   FROM unnest(@queues::integer[], @ids::text[], @versions::text[])
@@ -161,7 +163,7 @@ export const readJobs = statement<
   WHERE wanted.version IS DISTINCT FROM ${VERSION}`)
 
 export const readStoredJob = statement<OneJob, PostgresStoredJob>(`
-  SELECT ${SCANNED}, coalesce(${afterOf('j')}, j.children) AS children, m.token, j.scheduled_ms AS "scheduledMs",
+  SELECT ${SCANNED}, coalesce(${AFTER}, j.children) AS children, m.token, j.scheduled_ms AS "scheduledMs",
          j.failure_due > now() AS "isFailureLeased",
          CASE WHEN j.state = 'suspended' THEN j.envelope->>'wait' END AS wait,
          coalesce(j.message, (
@@ -228,7 +230,7 @@ export const scanByTags = statement<ScanParameters, PostgresScannedJob>(`
 
 export const runningJobs = statement<{ queue: number }, Name>(`
   SELECT name FROM mpreg.message
-  WHERE queue = @queue AND due IS NOT NULL AND consumers IS NOT NULL AND ${isJob('message')}`)
+  WHERE queue = @queue AND due IS NOT NULL AND consumers IS NOT NULL AND is_job`)
 
 export const failedParents = statement<
   { queue: number; afterId: string; max: number },
@@ -293,7 +295,6 @@ export const writeParts = statement<{
     AS p (queue, job, name, value, claimed, consumer, attempt, token), LATERAL (
     SELECT state FROM mpreg.job WHERE queue = p.queue AND name = p.job LIMIT 1 FOR KEY SHARE) j
   WHERE NOT (starts_with(p.name, 'input/') AND j.state IN ('completed', 'removed'))
-    AND ${APPLIES_EVENTS}
     AND (p.consumer IS NULL OR EXISTS (
       SELECT FROM mpreg.message m
       WHERE m.queue = p.queue AND m.name = p.claimed AND ${isClaimed('p.consumer', 'p.attempt', 'p.token')}
@@ -346,7 +347,7 @@ export const cancelQueued = statement<
         AND ${IS_INSTANCE})
     FOR UPDATE),
   deleted AS (
-    DELETE FROM mpreg.message WHERE id = (SELECT id FROM m WHERE NOT holds_key) AND ${APPLIES_EVENTS}),
+    DELETE FROM mpreg.message WHERE id = (SELECT id FROM m WHERE NOT holds_key)),
   held AS (UPDATE mpreg.message SET deliveries_max = 0 WHERE id = (SELECT id FROM m WHERE holds_key))
   ${EVENTS.cancel('m')}
   RETURNING job.name`)
@@ -375,7 +376,7 @@ export interface NewBlockedJob
 }
 
 const INSERT_BLOCKED = `
-  ${EVENTS.block(`(SELECT ${NEW_JOB}, 0 AS signals, NULL::bigint AS slot_order WHERE ${APPLIES_EVENTS})`)}
+  ${EVENTS.block(`(SELECT ${NEW_JOB}, 0 AS signals, NULL::bigint AS slot_order)`)}
   RETURNING name`
 
 export const insertBlocked = statement<OneJob & NewBlockedJob>(INSERT_BLOCKED)
@@ -404,8 +405,7 @@ export const insertFork = statement<
 >(`
   WITH job AS (
     ${EVENTS.block(`(
-      SELECT ${NEW_JOB}, @signalCount::integer AS signals, nextval('mpreg.message_id_seq') AS slot_order
-      WHERE ${APPLIES_EVENTS})`)}
+      SELECT ${NEW_JOB}, @signalCount::integer AS signals, nextval('mpreg.message_id_seq') AS slot_order)`)}
     RETURNING queue, name
   ), parts AS (
     INSERT INTO mpreg.job_part (queue, job, name, value)
@@ -444,7 +444,7 @@ export const removeBlocked = statement<{ queue: number }>(`
 export const reopenJob = statement<OneJob & PostgresBlockedJob & { endedMs: number }>(`
   WITH letter AS (
     DELETE FROM mpreg.message
-    WHERE queue = @queue AND name = @id AND died IS NOT NULL AND ${APPLIES_EVENTS} AND EXISTS (
+    WHERE queue = @queue AND name = @id AND died IS NOT NULL AND EXISTS (
       SELECT FROM mpreg.job WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')})
     RETURNING id),
   chosen AS (
@@ -462,7 +462,7 @@ export const leaseFailure = statement<{ queue: number; seconds: number }, Name>(
   WHERE queue = @queue AND name = (
     SELECT name FROM mpreg.job WHERE queue + 0 = @queue AND failure_due <= now()
     ORDER BY failure_due LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED)
-    AND NOT mpreg.is_paused_copy(@queue) AND ${APPLIES_EVENTS}
+    AND NOT mpreg.is_paused_copy(@queue)
   RETURNING name`)
 
 /**
@@ -471,7 +471,7 @@ export const leaseFailure = statement<{ queue: number; seconds: number }, Name>(
 export const settleFailure = statement<OneJob & { endedMs: number; seconds: number | null }>(`
   UPDATE mpreg.job SET failure_due = now() + @seconds::float8 * interval '1 s'
   WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')}
-    AND failure_due IS NOT NULL AND ${APPLIES_EVENTS}`)
+    AND failure_due IS NOT NULL`)
 
 // --- pruning ---
 
@@ -539,7 +539,7 @@ const IS_OLD = "ended < now() - @seconds::float8 * interval '1 s'"
 
 /** Deletes a batch of the dead letters of old failed jobs. */
 export const expireLetters = statement<{ queue: number; seconds: number; max: number }>(`
-  DELETE FROM mpreg.message WHERE ${APPLIES_EVENTS} AND id = ANY (ARRAY(
+  DELETE FROM mpreg.message WHERE id = ANY (ARRAY(
     SELECT letter.id
     FROM (SELECT name FROM ${FAILURES} AND ${IS_OLD} AND ${HAS_NO_HOLD} OFFSET 0) failure, LATERAL (
       SELECT id FROM mpreg.message

@@ -5,7 +5,7 @@
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { IN_LANE, REPLACED_GRACE, TAKEN_FROM_LANE } from './key-schema.ts'
-import { APPLIES_EVENTS, EVENT_COLUMNS, EVENTS, jobsIn } from './life-cycle.ts'
+import { EVENT_COLUMNS, EVENTS, jobsIn } from './life-cycle.ts'
 import type { PostgresHeldKey, PostgresKeyLimits, PostgresReplaced } from './queue-store-types.ts'
 
 const AT_ONCE = 1_000
@@ -30,7 +30,7 @@ const superseding = (ids: string): string => `
     WHERE id = ANY (ARRAY(SELECT id FROM old WHERE is_in_flight)) AND NOT is_replaced),
   deleted AS (
     DELETE FROM mpreg.message m
-    WHERE id = ANY (ARRAY(SELECT id FROM old WHERE NOT is_in_flight)) AND ${APPLIES_EVENTS}
+    WHERE id = ANY (ARRAY(SELECT id FROM old WHERE NOT is_in_flight))
     RETURNING ${EVENT_COLUMNS}, died),
   removed AS (${EVENTS.remove(jobsIn('deleted', 'died IS NULL'))})
   SELECT queue, name AS id, died IS NOT NULL AS "wasDead" FROM deleted`

@@ -13,7 +13,6 @@
 import { lookedUp } from '../../../core/storage/postgres/looked-up.ts'
 import { workflowQueue } from '../../../core/wire/index.ts'
 import { INTERRUPTED_NOTE } from '../job-table.ts'
-import { factsOf, isJob, markOfResult } from './older-rows.ts'
 
 const QUEUED = "'queued'"
 /** The states of the open jobs that have no message. */
@@ -119,8 +118,7 @@ export const EVENTS = {
     UPDATE mpreg.job
     SET state = 'completed', ended = now(), attempts = e.attempt, results = '{}',
         result = coalesce(e.result, CASE WHEN job.attempts = e.attempt THEN job.result END),
-        after = ${markOfResult('coalesce(e.result, job.result)')},
-        ${endAttempt('NULL')}
+        after = NULL, ${endAttempt('NULL')}
     ${jobsOf(rows, QUEUED)}`,
 
   fail: (rows: string) => `
@@ -186,18 +184,8 @@ export const EVENTS = {
 
 // --- what the callers of the statements share ---
 
-/**
- * A condition that always holds. With it, a statement that changes messages declares that it
- * applies the events of their jobs itself, so the triggers for older nodes do not run. The setting
- * counts only until the client's next request, even in an application's transaction.
- */
-export const APPLIES_EVENTS =
-  "(SELECT set_config('mpreg.applies_events', statement_timestamp()::text, true)) IS NOT NULL"
-export const IS_OLDER_WRITER =
-  "current_setting('mpreg.applies_events', true) IS DISTINCT FROM statement_timestamp()::text"
-
 /** The columns of a message `m` that {@link jobsIn} and the events need in every case. */
-export const EVENT_COLUMNS = `m.queue, m.name, m.attempt, ${isJob('m')} AS is_job`
+export const EVENT_COLUMNS = 'm.queue, m.name, m.attempt, m.is_job'
 
 export const jobsIn = (messages: string, condition = 'true'): string =>
   `(SELECT * FROM ${messages} WHERE is_job AND ${condition})`
@@ -209,11 +197,10 @@ export const keepStart = (rows: string): string => `
     ${jobsOf(rows, QUEUED)} AND job.started IS NULL`
 
 const enteringColumns = (facts: string): string => `${EVENT_COLUMNS},
-      m.id, m.key, m.fair_key, m.replace_key, m.tags,
-      CASE WHEN ${isJob('m')} THEN ${facts} END AS facts`
+      m.id, m.key, m.fair_key, m.replace_key, m.tags, ${facts} AS facts`
 
 /** The columns of a message `m` that enters its queue. */
-export const ENTERING_COLUMNS = enteringColumns(factsOf('m'))
+export const ENTERING_COLUMNS = enteringColumns('m.job_facts')
 
 /** Whether `mpreg.hold_job` has to look at the job that enters its queue as `e`. */
 export const MAY_NEED_SLOT = `(e.facts ? 'rivals' OR e.fair_key <> '' AND (
@@ -243,7 +230,7 @@ export const enqueueAdded = (messages: string, ids: Ids): string => `
     ON CONFLICT DO NOTHING)`
 
 /** A redrive is meant to start an ended job again, even one that was once released. */
-export const REDRIVEN_COLUMNS = enteringColumns(`${factsOf('m')} - 'isRelease'`)
+export const REDRIVEN_COLUMNS = enteringColumns("m.job_facts - 'isRelease'")
 
 /**
  * Like {@link enqueueAdded}, for a table with the {@link REDRIVEN_COLUMNS} and the `reason_code` of

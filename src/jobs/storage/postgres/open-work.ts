@@ -8,7 +8,6 @@ import { JOB_RELAY_PREFIX } from '../../wire/index.ts'
 import type { WaitColumns } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
 import { DELIVERED_AT } from './functions/fragments.ts'
-import { DELAY_SECONDS } from './older-rows.ts'
 import { type Bounds, readyIn, spansOf, TIMED } from './statements/spans.ts'
 
 /** The rows of one queue that wait for the same thing. */
@@ -42,7 +41,7 @@ const MESSAGES_MAX = 2_000
 const JOBS_MAX = 2_500
 const QUEUES_AT_ONCE = 50
 
-const DUE_SINCE = `sent + interval '1 s' * ${DELAY_SECONDS}`
+const DUE_SINCE = "sent + interval '1 s' * coalesce(delay_seconds, 0)"
 
 /** BETWEEN keeps the key in the sort order, which only the intended index provides. */
 const IS_BEHIND_KEY = `ready.key IS NOT NULL AND (

@@ -25,7 +25,6 @@ import { IdleCheck } from './idle-check.ts'
 import { PostgresJobTables } from './jobs.ts'
 import { adoptKeyless, heldKeys, removeSuperseded, waitingByKey } from './keys.ts'
 import { PostgresLimitTable } from './limits.ts'
-import { REASON_CODES } from './older-rows.ts'
 import { PostgresOpenWork } from './open-work.ts'
 import type {
   DueUpkeep,
@@ -49,6 +48,7 @@ import type {
   PostgresService,
   PostgresTakes,
 } from './queue-store-types.ts'
+import { REASON_CODES } from './statements/dead-letters.ts'
 import * as deliveries from './statements/deliveries.ts'
 import { findFingerprints } from './statements/insert.ts'
 import { findLastNode, findNextDue, type ServedQueueNames } from './statements/next-due.ts'

@@ -7,7 +7,6 @@ import type { Query } from '../../../core/storage/postgres/query.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { Tags } from '../../wire/index.ts'
 import type { Cursors } from './cursors.ts'
-import { REASON_CODES } from './older-rows.ts'
 import type {
   PostgresChoice,
   PostgresLetter,
@@ -182,7 +181,7 @@ export abstract class StoredMessages {
     letter: Omit<PostgresLetter, 'body'>,
   ): Promise<void> {
     const detail = storableText(letter.detail)
-    const reasonCode = REASON_CODES[letter.reason]
+    const reasonCode = deadLetters.REASON_CODES[letter.reason]
     await deadLetters.insertLetter(this.#query, {
       ...letter,
       ...message,

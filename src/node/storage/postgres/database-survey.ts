@@ -3,7 +3,11 @@ import { StorageError } from '../../../core/storage/errors.ts'
 import { Database } from '../../../core/storage/postgres/database.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { IS_LIVE } from '../../../core/storage/postgres/replicas.ts'
-import { checkFormat, LAST_MIGRATION } from '../../../core/storage/postgres/schema-version.ts'
+import {
+  checkFormat,
+  LAST_MIGRATION,
+  LAST_MIGRATION_OF_0_8,
+} from '../../../core/storage/postgres/schema-version.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { clientError } from '../../../jobs/storage/postgres/client/client-errors.ts'
 
@@ -25,8 +29,6 @@ export interface SurveyedCluster {
 
 /** It stands in place of a node's name. */
 export const COMMAND_LINE = '(command line)'
-/** The last migration of release 0.7.0. The statements that only read need no later one. */
-const READABLE_MIGRATION = 130
 const CLUSTERS_MAX = 1_000
 
 interface Rights {
@@ -103,16 +105,17 @@ async function survey(query: Query, place: string): Promise<DatabaseSurvey> {
     )
   const [{ format = 0, migration = 0 } = {}] = await readVersion(query, {}).catch(noMigrations)
   checkFormat(format, place)
-  if (migration < READABLE_MIGRATION)
+  // The statements that only read need no later migration.
+  if (migration < LAST_MIGRATION_OF_0_8)
     throw new StorageError(
       'storage_missing',
-      `${place} has the schema of MPREG 0.6.0 or earlier, which this command can neither read nor migrate: ask a node of that release, or deploy this one first`,
+      `${place} has the schema of an MPREG older than 0.8.0, which this command can neither read nor migrate: ask a node of that release, or deploy this one first`,
     )
   const clusters = await listClusters(query, {})
   return { place, clusters, readOnlyBecause: obstacleToChanges(place, rights, migration) }
 }
 
-/** The first releases had no table of migrations. */
+/** The first schemas have no table of migrations. */
 function noMigrations(error: unknown): never[] {
   if (Object(error).code === '42P01') return []
   throw error

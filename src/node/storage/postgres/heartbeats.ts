@@ -14,7 +14,6 @@ import { DEAD_SECONDS } from '../../../core/storage/postgres/replicas.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { DELIVERED_AT } from '../../../jobs/storage/postgres/functions/fragments.ts'
 import {
-  APPLIES_EVENTS,
   EVENT_COLUMNS,
   EVENTS,
   jobsIn,
@@ -40,6 +39,13 @@ const STEADY_MS = 2 * BEAT_MS - 500
  * to one broken connection.
  */
 const FAILED_BEATS_MIN = 2
+/**
+ * A watch of this length sees a heartbeat of each running node. It spans more than two intervals.
+ */
+export const WATCH_MS = 7_000
+export const WATCH_PAUSE_MS = 250
+/** If the latest heartbeat is older, a node could hardly return during the watch. */
+export const SILENT_SECONDS = 600
 const IS_RECENT = `seen >= now() - interval '${DEAD_SECONDS} s'`
 
 /** What a heartbeat finds. The lists have the ids of the runs of other nodes. */
@@ -97,7 +103,7 @@ const rescue = statement<{ owners: readonly string[] }>(`
   pruned AS (DELETE FROM mpreg.owner WHERE seen < now() - interval '1 hour'),
   pushed AS (
     UPDATE mpreg.message m SET ${movedDeadline('now()')}
-    WHERE consumers = '{}' AND died IS NULL AND owner IN (SELECT id FROM dead) AND ${APPLIES_EVENTS}
+    WHERE consumers = '{}' AND died IS NULL AND owner IN (SELECT id FROM dead)
     RETURNING ${MOVED_COLUMNS}),
   ended AS (
     UPDATE mpreg.replica SET ended = now()
@@ -106,7 +112,7 @@ const rescue = statement<{ owners: readonly string[] }>(`
   pulled AS (
     UPDATE mpreg.message m SET ${movedDeadline('now()')}, owner = NULL
     FROM ended JOIN mpreg.queue q USING (cluster)
-    WHERE EXISTS (SELECT FROM ended) AND ${APPLIES_EVENTS}
+    WHERE EXISTS (SELECT FROM ended)
       AND ${lookedUp('m.queue', 'q.number')} AND m.due IS NOT NULL AND m.died IS NULL
       AND starts_with(m.consumers[1], 'consumer_' || ended.id)
     RETURNING ${MOVED_COLUMNS})
@@ -124,7 +130,7 @@ const leave = statement<{ owner: string }>(`
     FOR NO KEY UPDATE),
   requeued AS (${EVENTS.requeue(jobsIn('pushed'))})
   UPDATE mpreg.message SET owner = NULL, consumers = NULL, due = NULL
-  WHERE id = ANY (ARRAY(SELECT id FROM pushed)) AND ${APPLIES_EVENTS}`)
+  WHERE id = ANY (ARRAY(SELECT id FROM pushed))`)
 
 /** The id of the one row that shows when a worker without a node was last seen. */
 export const LAST_WORKER = 'last worker'

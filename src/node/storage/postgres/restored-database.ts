@@ -8,7 +8,7 @@ import type { Query } from '../../../core/storage/postgres/query.ts'
 import { DEAD_SECONDS } from '../../../core/storage/postgres/replicas.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { giveBack } from '../../../jobs/storage/postgres/statements/deliveries.ts'
-import { LAST_WORKER } from './heartbeats.ts'
+import { LAST_WORKER, SILENT_SECONDS, WATCH_MS, WATCH_PAUSE_MS } from './heartbeats.ts'
 import { migrate } from './schema.ts'
 
 export interface CopiedQueue {
@@ -29,13 +29,8 @@ export interface CopyContents {
   readonly heartbeatAgeSeconds: number | null
 }
 
-/** This is more than two intervals of the heartbeats of any release. */
-const WATCH_MS = 7_000
 /** The scheduler of a serverless host calls its worker once a minute. */
 const WATCH_WORKER_MS = 70_000
-const WATCH_PAUSE_MS = 250
-/** If the latest heartbeat is older, a node could hardly return during the watch. */
-const SILENT_SECONDS = 600
 
 const listTables = statement<object, { name: string }>(`
   SELECT relname AS name FROM pg_class WHERE relnamespace = to_regnamespace('mpreg')`)
@@ -72,7 +67,6 @@ const PAUSE = `
   marked AS (INSERT INTO mpreg.copied_queue SELECT id FROM mpreg.queue ON CONFLICT DO NOTHING)
   UPDATE mpreg.queue SET paused = true`
 
-/** The jobs go first, so that the triggers on their messages find nothing to update. */
 const DISCARD = `
   DELETE FROM mpreg.job;
   DELETE FROM mpreg.message;

@@ -10,8 +10,10 @@ import {
   locksOf,
   READ_LOCK_SETTINGS,
 } from './migration-locks.ts'
+import { withoutOlderWriters } from './migrations/142-without-older-writers.ts'
 import { MIGRATIONS } from './migrations/all.ts'
 import type { Migration } from './migrations/migration.ts'
+import { refuseOlderNodes } from './older-nodes.ts'
 
 /** The key of the advisory lock under which nodes that start together migrate one at a time. */
 const SCHEMA_LOCK = 0x4d505247
@@ -56,19 +58,29 @@ interface Schema {
   /** Undefined if the schema does not exist. */
   readonly tables: ReadonlySet<string | null> | undefined
   readonly format: number
+  readonly applied: ReadonlySet<number>
   readonly missing: readonly Migration[]
+}
+
+export interface MigrateOptions {
+  readonly migrations?: readonly Migration[]
+  /**
+   * Set by a running node under which a backup was restored. It and its peers send heartbeats to a
+   * database that lacks their migrations, so they would be taken for older nodes.
+   */
+  readonly isRestored?: boolean
 }
 
 /**
  * Applies all missing migrations, or none of them. If none is missing, it blocks no other node.
  * @param place Describes the database in error messages.
  * @throws {StorageError} If a newer release has raised the format beyond what this release accepts,
- *   or if other sessions keep a table in use for too long.
+ *   if a node older than 0.8.0 is running, or if other sessions keep a table in use for too long.
  */
 export async function migrate(
   client: Queries,
   place: string,
-  migrations: readonly Migration[] = MIGRATIONS,
+  { isRestored = false, migrations = MIGRATIONS }: MigrateOptions = {},
 ): Promise<void> {
   const run: RunSql = async <Row>(text: string) =>
     (await client.query<Row>({ text, query_timeout: MIGRATION_MS })).rows
@@ -79,7 +91,7 @@ export async function migrate(
     const startedMs = performance.now()
     try {
       await run(BEGIN)
-      const statements = await plan(run, place, migrations, attempt)
+      const statements = await plan(run, place, { isRestored, migrations }, attempt)
       // The server gets everything at once, so it never waits for this node while tables are
       // locked. A failure releases the locks since the savepoint, but keeps the settings of BEGIN.
       await run(['SAVEPOINT applying', ...statements, 'COMMIT'].join('\n;\n'))
@@ -118,13 +130,15 @@ async function isMigrated(
 async function plan(
   run: RunSql,
   place: string,
-  migrations: readonly Migration[],
+  { isRestored, migrations }: Required<MigrateOptions>,
   attempt: number,
 ): Promise<string[]> {
   if ((await readSchema(run, place, migrations)).missing.length === 0) return []
   await run(`SELECT pg_advisory_xact_lock(${SCHEMA_LOCK})`)
-  const { format, missing, tables } = await readSchema(run, place, migrations)
+  const { applied, format, missing, tables } = await readSchema(run, place, migrations)
   if (missing.length === 0) return []
+  if (missing.includes(withoutOlderWriters) && tables?.has('owner') && !isRestored)
+    await refuseOlderNodes(run, place, applied)
 
   // `IF NOT EXISTS` would require the CREATE privilege even if the object exists.
   if (tables === undefined) await run('CREATE SCHEMA mpreg')
@@ -167,7 +181,12 @@ async function readSchema(
   const [format = 0] = await numbers('format', 'format')
   await run('ROLLBACK TO reading; RELEASE reading')
   checkFormat(format, place)
-  return { tables, format, missing: migrations.filter(({ number }) => !applied.has(number)) }
+  return {
+    tables,
+    format,
+    applied,
+    missing: migrations.filter(({ number }) => !applied.has(number)),
+  }
 }
 
 function tablesInUse(place: string, cause: unknown): StorageError {

@@ -102,7 +102,8 @@ export function openPostgresStorage(options: PostgresOptions): OpenedPostgresSto
 
   const wakes = new Wakes(owner, ask)
   const heartbeats = heartbeatsOf(database, wakes, askIn, () => nodeId)
-  const migrateAgain = () => database.withConnection(({ client }) => migrate(client, place))
+  const migrateAgain = () =>
+    database.withConnection(({ client }) => migrate(client, place, { isRestored: true }))
   const watches = new PollWatches(options.log)
   const tables = { query, cluster, owner, wakes, watches, node: () => nodeId }
   const epochs = new Epochs({ ...tables, query: ask, migrations: NUMBERS, migrate: migrateAgain })

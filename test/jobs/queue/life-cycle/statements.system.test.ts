@@ -5,7 +5,7 @@ import { Client } from 'pg'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { root } from '../../../../scripts/bootstrap.mjs'
 import { LIFE_CYCLE } from '../../../../src/jobs/server/front/jobs/job-life-cycle.ts'
-import { APPLIES_EVENTS, EVENTS } from '../../../../src/jobs/storage/postgres/life-cycle.ts'
+import { EVENTS } from '../../../../src/jobs/storage/postgres/life-cycle.ts'
 import { declared } from '../../../node/storage/declared-statements.ts'
 import { createPostgresServer, isPostgresNeeded } from '../../../node/storage/postgres-server.ts'
 
@@ -16,9 +16,6 @@ const update = (table: string, columns: string): string =>
   String.raw`UPDATE mpreg\.${table}\b(?:(?!\bUPDATE mpreg|RETURNING|[;\x60])[^])*?(?:SET|,)\s+(?:${columns}) =`
 const CHANGES_STATE = new RegExp(
   String.raw`INTO mpreg\.job\b|${update('job', 'state|ended|is_closed|attempt_log')}`,
-)
-const CHANGES_MESSAGE = new RegExp(
-  String.raw`(?:INTO|DELETE FROM) mpreg\.message\b|${update('message', 'due|died|consumers')}`,
 )
 const SEARCHES_TEXT =
   /(?:starts_with|split_part|strpos|left|regexp_\w+|message_option)\([^,)]*\b(?:body|message|reason|error|detail)\b|\b(?:body|reason|error|detail)'? (?:~|LIKE|= '\w)/
@@ -54,17 +51,15 @@ describe('the sources', () => {
     expect(placesOf(CHANGES_STATE, sources)).toEqual(['life-cycle.ts'])
   })
 
-  it('search bodies and errors only for the rows of older releases', () => {
-    // `mpreg.resume_job` looks for the end of a number whose start it knows.
+  it('search the text of a message only for its encryption and its time', () => {
+    // `mpreg.resume_job` renews the time. `encrypted-rows.ts` takes its column as an argument.
     const others = sources.map((one) => ({
       ...one,
-      text: one.text.replace('strpos(substr(m.body, time_start', ''),
+      text: one.text
+        .replace('strpos(substr(m.body, time_start', '')
+        .replace('length(substring(split_part(m.body', ''),
     }))
-    expect(placesOf(SEARCHES_TEXT, others)).toEqual(['older-rows.ts', 'older-writers.ts'])
-  })
-
-  it('search the message of a blocked job only in the triggers for older releases', () => {
-    expect(placesOf(/afterMember/, sources)).toEqual(['older-writers.ts'])
+    expect(placesOf(SEARCHES_TEXT, others)).toEqual([])
   })
 })
 
@@ -104,12 +99,6 @@ describe.runIf(isPostgresNeeded)(
     it('change the state of a job in no other way', () => {
       expect(placesOf(CHANGES_STATE, all).length).toBeGreaterThan(30)
       expect(placesOf(CHANGES_STATE, withoutEvents)).toEqual([])
-    })
-
-    it('leave no change of a message to the triggers', () => {
-      expect(placesOf(CHANGES_MESSAGE, withoutEvents).length).toBeGreaterThan(30)
-      const unmarked = withoutEvents.filter(({ text }) => !text.includes(APPLIES_EVENTS))
-      expect(placesOf(CHANGES_MESSAGE, unmarked)).toEqual([])
     })
   },
 )

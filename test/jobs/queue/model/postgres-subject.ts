@@ -7,8 +7,7 @@ import { Pool } from 'pg'
 import { createVirtualEnv } from '../../../../src/core/base/index.ts'
 import { PostgresQueue } from '../../../../src/jobs/server/engines/postgres/postgres-queue.ts'
 import type { PostgresQueueState, PostgresQueueStore } from '../../../../src/jobs/storage/index.ts'
-import { OLDER_WRITER_FUNCTIONS } from '../../../../src/jobs/storage/postgres/functions/older-writers.ts'
-import { APPLIES_EVENTS, keepStart } from '../../../../src/jobs/storage/postgres/life-cycle.ts'
+import { keepStart } from '../../../../src/jobs/storage/postgres/life-cycle.ts'
 import type { QueueConfig } from '../../../../src/jobs/wire/index.ts'
 import { openPostgresStorage } from '../../../../src/node/storage/index.ts'
 import { createPostgresServer } from '../../../node/storage/postgres-server.ts'
@@ -25,16 +24,7 @@ const MOVE_CLOCKS = `
     kept AS (${keepStart(DELIVERIES)}),
     jobs AS (UPDATE mpreg.job SET wake = wake - $1::interval WHERE state = 'suspended')
   UPDATE mpreg.message
-  SET sent = sent - $1::interval, due = due - $1::interval, postponed = postponed - $1::interval
-  WHERE ${APPLIES_EVENTS}`
-
-/** Makes each statement fail that runs a trigger for older nodes. */
-const FORBID_TRIGGERS = [...OLDER_WRITER_FUNCTIONS.matchAll(/CREATE .* RETURNS trigger/g)]
-  .map(([head]) => `${head} LANGUAGE plpgsql AS $$ BEGIN RAISE 'trigger % ran', TG_NAME; END $$`)
-  .join(';')
-
-const THIS_RELEASE = { openPostgresStorage, PostgresQueue }
-export type QueueCode = typeof THIS_RELEASE
+  SET sent = sent - $1::interval, due = due - $1::interval, postponed = postponed - $1::interval`
 
 /** Counts the messages of all subjects that were inserted as delivered. */
 export const delivered = { onInsert: 0 }
@@ -43,7 +33,6 @@ export async function startPostgres(): Promise<{ open: OpenSubject; stop(): Prom
   const server = await createPostgresServer()
   await server.start()
   const queues = await openPostgres({ url: server.url, adminUrl: server.url })
-  await queues.pool.query(FORBID_TRIGGERS)
   return {
     open: queues.open,
     async stop() {
@@ -53,15 +42,17 @@ export async function startPostgres(): Promise<{ open: OpenSubject; stop(): Prom
   }
 }
 
-export async function openPostgres(
-  { adminUrl, url }: Pick<RentedPostgres, 'adminUrl' | 'url'>,
-  code: QueueCode = THIS_RELEASE,
-): Promise<{ open: OpenSubject; pool: Pool } & AsyncDisposable> {
-  const storage = code.openPostgresStorage({ url, cluster: 'model', node: 'model' })
+export async function openPostgres({
+  adminUrl,
+  url,
+}: Pick<RentedPostgres, 'adminUrl' | 'url'>): Promise<
+  { open: OpenSubject; pool: Pool } & AsyncDisposable
+> {
+  const storage = openPostgresStorage({ url, cluster: 'model', node: 'model' })
   await storage.opened
   const pool = new Pool({ connectionString: adminUrl })
   return {
-    open: (config) => openQueue(storage.shared, pool, config, code),
+    open: (config) => openQueue(storage.shared, pool, config),
     pool,
     async [Symbol.asyncDispose]() {
       await pool.end()
@@ -108,7 +99,6 @@ async function openQueue(
   database: PostgresQueueStore,
   pool: Pool,
   firstConfig: QueueConfig,
-  code: QueueCode,
 ): Promise<Subject> {
   const env = createVirtualEnv({ seed: 1 })
   const activity = new Activity()
@@ -118,7 +108,7 @@ async function openQueue(
   const stored = async () => (await store.list())[0] as PostgresQueueState
   const { id, number } = await stored()
   const start = () =>
-    new code.PostgresQueue({ env, name: 'q', config, number, id, store, onDelivered() {} })
+    new PostgresQueue({ env, name: 'q', config, number, id, store, onDelivered() {} })
   let queue = start()
   store.onReplaced((replaced) => {
     for (const one of replaced) queue.engine.replaced(one)

@@ -357,11 +357,7 @@ export function checkPostgresGuarantee(queue: string, guarantee: QueueMessageGua
 /** An index holds the replace key, so its size is bounded. */
 const REPLACES_CHARACTERS_MAX = 2_300
 
-/**
- * PostgreSQL keeps some facts of a job in columns. A client states them in the job's headers.
- *
- * For the messages of older nodes, `mpreg.facts_in_headers` finds the same values.
- */
+/** PostgreSQL keeps some facts of a job in columns. A client states them in the job's headers. */
 function jobFactsOf(message: QueueMessage): PostgresJobFacts {
   const { message_id: id, options } = message
   const beforeTime = headStart(message)

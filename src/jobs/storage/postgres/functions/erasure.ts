@@ -1,7 +1,7 @@
 /**
- * Keeps erased jobs from coming back, whichever release writes. The trigger runs only for blocked
- * jobs, the children of runs, ticks and the runs of events. Any other job with an id meets its
- * tombstone as a repeat key, which its insert checks anyway.
+ * Keeps erased jobs from coming back. The trigger runs only for blocked jobs, the children of runs,
+ * ticks and the runs of events. Any other job with an id meets its tombstone as a repeat key, which
+ * its insert checks anyway.
  */
 
 import {
@@ -16,7 +16,6 @@ import {
 } from '../../../wire/index.ts'
 import { JOB_PARTS } from '../../job-table.ts'
 import { milliseconds } from '../job-statements.ts'
-import { APPLIES_EVENTS, IS_OLDER_WRITER } from '../life-cycle.ts'
 import { leadingId } from './fragments.ts'
 import { CHECK_BLOCKED_JOB } from './required-encryption.ts'
 
@@ -76,16 +75,25 @@ BEGIN
   ON CONFLICT DO NOTHING;
 END $$;
 
+-- Lists a relay under a stored run that names it only in a step. Another run may have taken the id, so a
+-- step must name the relay. That is usually the latest one.
+CREATE OR REPLACE FUNCTION mpreg.link_older_plan(of_queue integer, run text, relay text, awaited text)
+  RETURNS void LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+  PERFORM FROM mpreg.job WHERE queue = of_queue AND name = run FOR SHARE;
+  INSERT INTO mpreg.job_part (queue, job, name, value)
+  SELECT queue, job, '${JOB_PARTS.descendant}' || relay, awaited FROM mpreg.job_part
+  WHERE queue = of_queue AND job = run AND name >= 'step/' AND name < 'step0'
+    AND strpos(value, '"relay":"' || relay || '"') > 0
+  ORDER BY name DESC LIMIT 1
+  ON CONFLICT (queue, job, name) DO UPDATE SET value = excluded.value;
+END $$;
+
 CREATE OR REPLACE FUNCTION mpreg.job_was_added() RETURNS trigger LANGUAGE plpgsql
 SET enable_seqscan = off AS $$
-DECLARE
-  parent text := NEW.parent;
 BEGIN
-  IF NEW.after IS NOT NULL OR parent IS NOT NULL THEN
+  IF NEW.after IS NOT NULL OR NEW.parent IS NOT NULL THEN
     PERFORM pg_advisory_xact_lock_shared(${TOMBSTONE_LOCK}, NEW.queue);
-  END IF;
-  IF NEW.state = 'blocked' AND ${IS_OLDER_WRITER} THEN
-    parent := mpreg.older_job_blocked(NEW);
   END IF;
   ${CHECK_BLOCKED_JOB};
   IF NEW.after = '[]' THEN
@@ -94,7 +102,7 @@ BEGIN
   IF ${wasErasedSince('NEW.queue', 'NEW.name', 'NEW.scheduled_ms')} AND EXISTS (
     SELECT FROM mpreg.message WHERE queue = NEW.queue AND name = NEW.name AND job_facts ? 'isOfEvent')
   OR EXISTS (
-    SELECT FROM unnest(ARRAY[NEW.name, substring(parent FROM '${RELAY_ID.source}')]) id
+    SELECT FROM unnest(ARRAY[NEW.name, substring(NEW.parent FROM '${RELAY_ID.source}')]) id
     WHERE ${endOf('NEW.queue', 'id')} > now())
   THEN
     -- A fetch that has inserted the job as delivered must fail, or a handler would get it.
@@ -104,7 +112,7 @@ BEGIN
       PERFORM mpreg.refuse_erased();
     END IF;
     -- An error would also fail the other messages of this statement.
-    DELETE FROM mpreg.message WHERE queue = NEW.queue AND name = NEW.name AND ${APPLIES_EVENTS};
+    DELETE FROM mpreg.message WHERE queue = NEW.queue AND name = NEW.name;
     DELETE FROM mpreg.job WHERE queue = NEW.queue AND name = NEW.name;
   END IF;
   RETURN NULL;

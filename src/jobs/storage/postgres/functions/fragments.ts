@@ -1,5 +1,4 @@
 /** SQL that the functions and the statements of jobs share. */
-import { optionOf } from '../older-rows.ts'
 
 /**
  * Whether the consumer of the message `m` still has time. `coalesce` keeps the planner from
@@ -29,7 +28,7 @@ export const DELIVERED_AT = `CASE WHEN upper(m.extended) = m.due THEN lower(m.ex
 export function deliveriesMax(config: string, firstConfig: string): string {
   return `coalesce(
           (${config}::json->>'dead_letter_max_receives')::integer,
-          ${optionOf('m', 'max_retries')} + 1,
+          m.max_retries + 1,
           (${firstConfig}::json->>'max_retries')::integer + 1)`
 }
 

@@ -1,15 +1,7 @@
 /** The functions that send and fetch messages, and that follow the options of their queue. */
 
 import { GIVE_UP, mayLeadKey, UNPARKED_IN_LANE } from '../key-schema.ts'
-import {
-  APPLIES_EVENTS,
-  ENTERING_COLUMNS,
-  EVENT_COLUMNS,
-  EVENTS,
-  enqueueAdded,
-  jobsIn,
-} from '../life-cycle.ts'
-import { isEncrypted, isJob, KNOWS_ENCRYPTION } from '../older-rows.ts'
+import { ENTERING_COLUMNS, EVENT_COLUMNS, EVENTS, enqueueAdded, jobsIn } from '../life-cycle.ts'
 import { BY_LOOKUP, deliveriesMax } from './fragments.ts'
 import { HAS_PARKED_ENOUGH, IS_WANTED, setParked } from './order-keys.ts'
 
@@ -76,9 +68,7 @@ BEGIN
     "isJob" boolean, "jobFacts" jsonb, priority bigint, "maxRetries" bigint, "delaySeconds" float8,
     "deliveriesMax" integer, "pulledSeconds" float8, "pushedSeconds" float8, tags jsonb);
   message_id := given.id;
-  IF ${isJob('given')}
-    AND EXISTS (SELECT FROM mpreg.job WHERE queue = to_queue AND name = message_id)
-  THEN
+  IF given.is_job AND EXISTS (SELECT FROM mpreg.job WHERE queue = to_queue AND name = message_id) THEN
     RETURN json_build_object('id', message_id, 'outcome', 'repeated');
   END IF;
 
@@ -108,7 +98,6 @@ BEGIN
       given.priority, given."maxRetries", given."delaySeconds",
       given."deliveriesMax", given."pulledSeconds", given."pushedSeconds", clock,
       CASE WHEN given."delaySeconds" > 0 THEN clock + given."delaySeconds" * interval '1 s' END
-    WHERE ${APPLIES_EVENTS}
     ON CONFLICT (queue, name) DO NOTHING
     RETURNING * INTO added;
     IF NOT FOUND THEN
@@ -127,7 +116,7 @@ BEGIN
     -- Remove the messages that the new one replaces, without waiting for a lock.
     WITH replaced AS (
       DELETE FROM mpreg.message m
-      WHERE ${APPLIES_EVENTS} AND id = ANY (ARRAY(
+      WHERE id = ANY (ARRAY(
         SELECT id FROM mpreg.message
         WHERE id = ANY (ARRAY(
             SELECT id FROM mpreg.message
@@ -154,7 +143,6 @@ DECLARE
   c record;
   head tid;
   head_lane text;
-  tried integer := 0;
   chosen bigint[] := '{}';
 BEGIN
   IF key_per_second IS NOT NULL THEN
@@ -189,13 +177,7 @@ BEGIN
         CONTINUE;
       END IF;
     END IF;
-    -- An older node must not search a whole backlog of encrypted messages.
-    tried := tried + 1;
-    EXIT WHEN tried > 100;
-    PERFORM FROM mpreg.message
-    WHERE id = c.id AND coalesce(due, died) IS NULL
-      AND (strpos(node, ' ${KNOWS_ENCRYPTION}') > 0 OR NOT ${isEncrypted('body')})
-    FOR UPDATE SKIP LOCKED;
+    PERFORM FROM mpreg.message WHERE id = c.id AND coalesce(due, died) IS NULL FOR UPDATE SKIP LOCKED;
     CONTINUE WHEN NOT FOUND;
     chosen := chosen || c.id;
     EXIT WHEN cardinality(chosen) = most;
@@ -216,15 +198,6 @@ BEGIN
   END IF;
   RETURN chosen;
 END $$;
-
--- A fetch that began before the upgrade from release 0.6.0 or earlier calls this one.
-CREATE OR REPLACE FUNCTION mpreg.take_of_key(
-  of_queue integer, of_key text, taker text, topics text[], lifetime float8, node text,
-  key_per_second float8, key_in_flight integer
-) RETURNS bigint LANGUAGE sql AS $$
-  SELECT (mpreg.take_from_key(
-    of_queue, of_key, 1, ARRAY[taker], topics, lifetime, node, key_per_second, key_in_flight))[1]
-$$;
 
 -- Takes messages from a fair queue, one from each key in turn. The function first locks the queue's
 -- row, so limits are exact for any number of nodes. One call examines up to 1,000 keys. If limits

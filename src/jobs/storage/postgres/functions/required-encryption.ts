@@ -1,6 +1,6 @@
 /**
- * Release 0.7.0 ignores `require_encryption`, and a replica may not have read it yet, so the
- * database refuses unencrypted work. Jobs that exist already can still be released and resumed.
+ * A replica may not have read `require_encryption` yet, so the database refuses unencrypted work.
+ * Jobs that exist already can still be released and resumed.
  */
 import {
   CANCEL_SIGNAL,
@@ -8,7 +8,7 @@ import {
   JOB_RELAY_PREFIX,
   LENDERS_SIGNAL,
 } from '../../../wire/index.ts'
-import { isEncrypted } from '../older-rows.ts'
+import { isEncrypted } from '../encrypted-rows.ts'
 
 /** A condition that always holds. A statement with it is spared the cost of the trigger below. */
 export const CHECKS_ENCRYPTION =
@@ -56,7 +56,7 @@ export const REQUIRED_ENCRYPTION_FUNCTIONS = `
 CREATE OR REPLACE FUNCTION mpreg.refuse_plain(of_queue integer) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
   RAISE check_violation USING MESSAGE = format(
-    'queue %s requires encryption; upgrade this process, and give it the option encryption',
+    'queue %s requires encryption; give this process the option encryption',
     (SELECT name FROM mpreg.queue WHERE number = of_queue));
 END $$;
 

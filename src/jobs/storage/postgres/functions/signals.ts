@@ -2,8 +2,8 @@
 
 import { ENCRYPTED_JSON, GENERATED_SIGNAL_ID, RELAY_ID } from '../../../wire/index.ts'
 import { SIGNAL_KEY_AGES as AGES, JOB_PARTS, LASTING_KEYS_KEPT } from '../../job-table.ts'
-import { APPLIES_EVENTS, EVENTS } from '../life-cycle.ts'
-import { isEncrypted, keyIdIn, REFUSE_OLDER_WRITER } from '../older-rows.ts'
+import { isEncrypted, keyIdIn } from '../encrypted-rows.ts'
+import { EVENTS } from '../life-cycle.ts'
 import { isReused } from './erasure.ts'
 import { IS_START } from './fragments.ts'
 import { checkSignal } from './required-encryption.ts'
@@ -51,7 +51,7 @@ BEGIN
     RETURN;
   END IF;
   -- This is the outcome of a relay, and another customer's run may have taken the id.
-  -- Older releases name a relay only in a step.
+  -- A stored run may name its relay only in a step.
   IF origin = 'node' AND signal_name ~ '^"${RELAY_ID.source}"$' THEN
     PERFORM FROM mpreg.job_part
     WHERE queue = of_queue AND job = job_id AND name = '${JOB_PARTS.descendant}' || btrim(signal_name, '"');
@@ -130,7 +130,7 @@ CREATE OR REPLACE FUNCTION mpreg.begin_job(
 ) RETURNS boolean LANGUAGE plpgsql SET enable_seqscan = off AS $$
 BEGIN
   IF strpos(array_to_string(inherited, ''), '"value":${ENCRYPTED_JSON}') > 0 AND NOT ${isEncrypted('job_message')} THEN
-    ${REFUSE_OLDER_WRITER};
+    RAISE check_violation USING MESSAGE = 'this work is encrypted, and is left to a process that has its key';
   END IF;
   IF ended_at IS NOT NULL THEN
     -- A redrive locks the dead letter before the job.
@@ -145,7 +145,7 @@ BEGIN
     IF EXISTS (SELECT FROM mpreg.job_part WHERE queue = of_queue AND job = job_id AND name = signal_key) THEN
       RETURN false;
     END IF;
-    DELETE FROM mpreg.message WHERE queue = of_queue AND name = job_id AND ${APPLIES_EVENTS};
+    DELETE FROM mpreg.message WHERE queue = of_queue AND name = job_id;
     DELETE FROM mpreg.job_part
     WHERE queue = of_queue AND job = job_id AND NOT starts_with(name, 'signalled/')
       AND NOT starts_with(name, '${JOB_PARTS.answer}') AND name <> '${JOB_PARTS.followsKept}'
@@ -291,23 +291,4 @@ BEGIN
     RETURN NEXT;
   END LOOP;
 END $$;
-
--- Nodes before release 0.6.0 call these two. They tell their own signals apart only by the name.
-CREATE OR REPLACE FUNCTION mpreg.signal_job(
-  of_queue integer, job_id text, signal_key text, signal_name text, payload text, max integer
-) RETURNS text LANGUAGE sql AS $$
-  SELECT CASE
-    WHEN outcome = 'repeated' THEN 'queued'
-    WHEN outcome = 'ending' THEN 'completed'
-    WHEN outcome = 'full' THEN 'full'
-    WHEN outcome = 'refused' AND state IN ('failed', 'expired') THEN 'removed'
-    ELSE state END
-  FROM mpreg.add_signal(of_queue, job_id, signal_key, signal_name, payload, NULL,
-    CASE WHEN starts_with(signal_name, '"mpreg-relay/') THEN 'node' ELSE 'sender' END, max)
-$$;
-
-CREATE OR REPLACE FUNCTION mpreg.deliver_signals(runs_max integer, signals_max integer)
-RETURNS SETOF integer LANGUAGE sql AS $$
-  SELECT to_queue FROM mpreg.deliver_signals(runs_max)
-$$;
 `

@@ -8,8 +8,7 @@
  * is null if all earlier runs are its ancestors.
  */
 
-import { APPLIES_EVENTS, EVENTS } from '../life-cycle.ts'
-import { factsOf } from '../older-rows.ts'
+import { EVENTS } from '../life-cycle.ts'
 import { ENVELOPE, HAS_TICKET } from './fragments.ts'
 
 const BY_INDEX =
@@ -62,7 +61,7 @@ BEGIN
   SELECT * INTO m FROM mpreg.message WHERE id = message_id;
   SELECT * INTO j FROM mpreg.job WHERE queue = m.queue AND name = m.name;
   IF j.ended IS NOT NULL THEN
-    DELETE FROM mpreg.message WHERE id = m.id AND ${APPLIES_EVENTS};
+    DELETE FROM mpreg.message WHERE id = m.id;
     RETURN;
   ELSIF NOT FOUND OR j.slot_stage IN ('begun', 'cancelling') AND j.slot_depth >= 0 THEN
     RETURN;
@@ -76,7 +75,7 @@ BEGIN
       RETURN;
     END IF;
     j.slot_stage := CASE
-      WHEN ${factsOf('m')} ? 'isNested' THEN 'begun'
+      WHEN m.job_facts ? 'isNested' THEN 'begun'
       WHEN m.due IS NULL THEN 'waiting'
       ELSE 'delayed' END;
     -- A run that was started while there was no limit gets a negative order, and so goes first.
@@ -93,7 +92,7 @@ BEGIN
     END IF;
   END IF;
   ${EVENTS.hold('(SELECT m.queue, m.name, m.body)')};
-  DELETE FROM mpreg.message WHERE id = m.id AND ${APPLIES_EVENTS};
+  DELETE FROM mpreg.message WHERE id = m.id;
 END $$;
 
 -- Lets a borrower that has just been suspended yield or rest, if rule 8 says so.
@@ -224,7 +223,7 @@ CREATE TRIGGER queue_limited AFTER UPDATE OF config ON mpreg.queue FOR EACH ROW
   WHEN (OLD.config::json->>'max_open_per_key' IS DISTINCT FROM NEW.config::json->>'max_open_per_key')
   EXECUTE FUNCTION mpreg.queue_limited();
 
--- These two tables have no foreign keys, so that a dump of an earlier release can still be restored.
+-- These two tables have no foreign keys, so that a dump which lacks them can be restored over them.
 CREATE OR REPLACE FUNCTION mpreg.queue_slots_deleted() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   DELETE FROM mpreg.slot_loan WHERE queue = OLD.number;
@@ -434,7 +433,7 @@ DECLARE
   j mpreg.job;
 BEGIN
   -- The present delivery can no longer complete the run. A later one reads the cancellation first.
-  UPDATE mpreg.message m SET job_facts = ${factsOf('m')} || jsonb_build_object('cancelledIn', m.token)
+  UPDATE mpreg.message m SET job_facts = m.job_facts || jsonb_build_object('cancelledIn', m.token)
   WHERE m.queue = of_queue AND m.name = job_id AND m.consumers IS NOT NULL AND m.died IS NULL;
   SELECT * INTO j FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE;
   UPDATE mpreg.job

@@ -6,14 +6,17 @@
 
 import { LATE_FORK_REFUSAL } from '../../../wire/index.ts'
 import { INTERRUPTED_NOTE, REWOUND_PARTS } from '../../job-table.ts'
-import { APPLIES_EVENTS, EVENTS, MAY_NEED_SLOT } from '../life-cycle.ts'
-import { factsOf, timeOffsetOf } from '../older-rows.ts'
+import { EVENTS, MAY_NEED_SLOT } from '../life-cycle.ts'
 import { refusesForks, TOMBSTONE_LOCK } from './erasure.ts'
 import { DELIVERED_AT, ENVELOPE, isClaimed, OWN_DELIVERIES_MAX } from './fragments.ts'
 import { CHECKS_ENCRYPTION } from './required-encryption.ts'
 
 const CLAIMED = `mpreg.message m
   WHERE m.queue = of_queue AND m.name = job_id AND ${isClaimed('consumer', 'claimed', 'of_token')}`
+
+/** See `PostgresJobFacts.timeOffset`. The facts lack it if the head of the message is not ASCII. */
+const TIME_OFFSET = String.raw`coalesce((m.job_facts->'timeOffset')::integer,
+    length(substring(split_part(m.body, chr(10), 1) FROM $re$^\[ (?:"(?:[^"\\]|\\.)*",){3}$re$)))`
 
 export const STEP_FUNCTIONS = `
 -- Ends a delivery, unless the job has more signals than its worker has seen. A suspended job has no
@@ -46,7 +49,7 @@ BEGIN
     outcome := 'signalled';
     RETURN;
   END IF;
-  DELETE FROM mpreg.message WHERE id = found_message.id AND ${APPLIES_EVENTS};
+  DELETE FROM mpreg.message WHERE id = found_message.id;
   IF is_borrower THEN
     PERFORM mpreg.step_aside(of_queue, job_id, coalesce(wait ? 'yieldsSlot', false));
   END IF;
@@ -64,20 +67,20 @@ DECLARE
 BEGIN
   m.name := j.name;
   m.body := j.message;
-  time_start := ${timeOffsetOf('m')} + 1;
+  time_start := ${TIME_OFFSET} + 1;
   INSERT INTO mpreg.message (queue, name, topic, rank, key, fair_key, is_job, job_facts,
     priority, max_retries, delay_seconds, deliveries_max, pulled_for, pushed_for, tags, body)
   SELECT j.queue, j.name, m.topic, m.rank, m.key, m.fair_key, true, m.job_facts,
     m.priority, m.max_retries, 0, m.deliveries_max, m.pulled_for, m.pushed_for, j.tags,
     overlay(m.body PLACING extract(epoch FROM now()) || ','
       FROM time_start FOR strpos(substr(m.body, time_start, 40), ','))
-  WHERE ${APPLIES_EVENTS} AND ${CHECKS_ENCRYPTION}
+  WHERE ${CHECKS_ENCRYPTION}
   ON CONFLICT DO NOTHING
   RETURNING id INTO m.id;
   IF NOT FOUND THEN
     RETURN;
   END IF;
-  ${EVENTS.wake(`(SELECT j.queue, j.name, m.fair_key, ${factsOf('m')} AS facts)`)}
+  ${EVENTS.wake('(SELECT j.queue, j.name, m.fair_key, m.job_facts AS facts)')}
   RETURNING ${MAY_NEED_SLOT} INTO may_need_slot;
   IF may_need_slot THEN
     PERFORM mpreg.hold_job(m.id);
@@ -157,7 +160,7 @@ BEGIN
     RETURN false;
   END IF;
   IF run.ended IS NOT NULL THEN
-    DELETE FROM mpreg.message WHERE id = held.id AND ${APPLIES_EVENTS};
+    DELETE FROM mpreg.message WHERE id = held.id;
     ${EVENTS.start(`(
       SELECT run.queue, run.name, job_message AS message, run.key, run.trace, 0 AS signals,
         nextval('mpreg.message_id_seq') AS slot_order, run.ended)`)};
@@ -219,31 +222,4 @@ BEGIN
     RETURN NEXT;
   END LOOP;
 END $$;
-
--- Nodes of release 0.6.0 call this one.
-CREATE OR REPLACE FUNCTION mpreg.take_overdue(most integer, again_ms integer, OUT of_queue integer, OUT job_id text)
-RETURNS SETOF record LANGUAGE sql AS $$
-  SELECT * FROM mpreg.take_overdue_in(ARRAY(SELECT number FROM mpreg.queue), most)
-$$;
-
--- Nodes before release 0.6.0 call these three.
-CREATE OR REPLACE FUNCTION mpreg.suspend_job(
-  of_queue integer, job_id text, consumer text, claimed integer, seen integer, wake_at float8,
-  OUT outcome text, OUT ms float8
-) LANGUAGE sql AS $$
-  SELECT * FROM mpreg.suspend_job(of_queue, job_id, consumer, claimed, NULL, seen, wake_at, NULL)
-$$;
-
-CREATE OR REPLACE FUNCTION mpreg.suspend_job_for(
-  of_queue integer, job_id text, consumer text, claimed integer, seen integer, wake_at float8,
-  wait jsonb, OUT outcome text, OUT ms float8
-) LANGUAGE sql AS $$
-  SELECT * FROM mpreg.suspend_job(of_queue, job_id, consumer, claimed, NULL, seen, wake_at, wait)
-$$;
-
-CREATE OR REPLACE FUNCTION mpreg.restart_job(
-  of_queue integer, job_id text, consumer text, claimed integer, records text, dropped integer[]
-) RETURNS boolean LANGUAGE sql AS $$
-  SELECT mpreg.restart_job(of_queue, job_id, consumer, claimed, NULL, records, dropped) IS NOT NULL
-$$;
 `

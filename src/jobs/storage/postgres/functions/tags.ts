@@ -11,7 +11,7 @@ CREATE OR REPLACE FUNCTION mpreg.tagged_messages(of_queue integer, wanted jsonb)
   WHERE m.queue = of_queue
 $$;
 
--- This follows begin_job, whose parameters must stay those of release 0.6.0.
+-- This follows begin_job, which takes no tags.
 CREATE OR REPLACE FUNCTION mpreg.tag_job(of_queue integer, job_id text, job_tags jsonb) RETURNS boolean
   LANGUAGE plpgsql SET enable_seqscan = off AS $$
 BEGIN

@@ -6,7 +6,7 @@
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
 import { DEADLINE, DELIVERED_AT, HAS_TIME } from '../functions/fragments.ts'
-import { APPLIES_EVENTS, EVENT_COLUMNS, EVENTS, jobsIn } from '../life-cycle.ts'
+import { EVENT_COLUMNS, EVENTS, jobsIn } from '../life-cycle.ts'
 import { batchOf } from './batches.ts'
 
 /** The columns of the acknowledgements. See batches.ts. */
@@ -74,7 +74,6 @@ export const SETTLING = {
         WHEN c.consumer IS NULL THEN m.consumers = '{}' AND m.owner = @owner::text
         ELSE c.consumer = ANY (m.consumers)
       END
-      AND ${APPLIES_EVENTS}
     RETURNING ${DELIVERY}, NULL::text AS result),
   completed AS (${EVENTS.complete(jobsIn('removed'))}),
   settled AS (SELECT json_build_array(${REMOVED})::text AS body)`,
@@ -88,7 +87,6 @@ export const SETTLING = {
       AND c.consumer = ANY (m.consumers) AND (c.attempt IS NULL OR m.attempt = c.attempt)
       AND (c.token IS NULL OR m.token = c.token)
       AND ${IS_REFUSED} IS NOT TRUE
-      AND ${APPLIES_EVENTS}
     RETURNING ${DELIVERY}, c.result),
   completed AS (${EVENTS.complete(jobsIn('removed'))}
     RETURNING e.place, progress, progress_count, submitted, signals),

@@ -3,7 +3,7 @@
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { PARKING_LOCK } from '../key-schema.ts'
-import { APPLIES_EVENTS, EVENT_COLUMNS, EVENTS, jobsIn } from '../life-cycle.ts'
+import { EVENT_COLUMNS, EVENTS, jobsIn } from '../life-cycle.ts'
 import type { PostgresChoice, PostgresWaiting } from '../queue-store-types.ts'
 import { DELAYED, READY } from './message-states.ts'
 import { type Bounds, locked, readyIn, spansOf, TIMED } from './spans.ts'
@@ -24,7 +24,7 @@ export interface MovedIds extends Move {
 const deleting = (event: 'expire' | 'remove', condition: string): string => `
   WITH deleted AS (
     DELETE FROM mpreg.message m
-    WHERE ${condition} AND ${APPLIES_EVENTS}
+    WHERE ${condition}
     RETURNING id, ${EVENT_COLUMNS}${event === 'expire' ? ', body' : ''}),
   ended AS (${EVENTS[event](jobsIn('deleted'))})`
 
@@ -98,7 +98,7 @@ export const reserveMessages = statement<
     UPDATE mpreg.message m
     SET consumers = ARRAY[@mover::text], due = now() + @seconds::float8 * interval '1 s'
     FROM chosen c
-    WHERE ${lookedUp('m.id', 'c.id')} AND ${APPLIES_EVENTS}
+    WHERE ${lookedUp('m.id', 'c.id')}
     RETURNING m.id, m.rank, m.body)
   SELECT body FROM reserved
   ORDER BY rank DESC, id`)
@@ -108,7 +108,6 @@ export const renewReservation = statement<Move & { seconds: number }, { body: st
     UPDATE mpreg.message
     SET due = now() + @seconds::float8 * interval '1 s'
     WHERE queue = @queue AND due IS NOT NULL AND died IS NULL AND consumers = ARRAY[@mover::text]
-      AND ${APPLIES_EVENTS}
     RETURNING id, rank, body)
   SELECT body FROM reserved
   ORDER BY rank DESC, id`)
@@ -122,4 +121,4 @@ export const deleteReserved = statement<MovedIds>(`
 
 export const releaseReserved = statement<MovedIds>(`
   UPDATE mpreg.message SET consumers = NULL, due = NULL
-  WHERE ${RESERVED} AND ${APPLIES_EVENTS}`)
+  WHERE ${RESERVED}`)

@@ -5,12 +5,20 @@
 
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { statement } from '../../../../core/storage/postgres/statement.ts'
+import type { DeadLetterReason } from '../../../wire/index.ts'
 import { OWN_DELIVERIES_MAX } from '../functions/fragments.ts'
-import { APPLIES_EVENTS, enqueueRedriven, REDRIVEN_COLUMNS } from '../life-cycle.ts'
-import { isJob, optionOf, reasonCodeOf } from '../older-rows.ts'
+import { enqueueRedriven, REDRIVEN_COLUMNS } from '../life-cycle.ts'
 import type { PostgresLetter, PostgresLetterNote, PostgresMessage } from '../queue-store-types.ts'
 import type { MovedIds } from './backlog.ts'
 import { DEAD } from './message-states.ts'
+
+/** The values of the column `reason_code`, by the words in `reason`. */
+export const REASON_CODES: Readonly<Record<string, string>> = {
+  'No subscribers': 'unwanted',
+  'All deliveries failed': 'undeliverable',
+  'Max retries exceeded': 'exhausted',
+  'Rejected by consumer': 'rejected',
+} satisfies Record<DeadLetterReason, string>
 
 interface Selection {
   readonly queue: number
@@ -42,7 +50,7 @@ export const listLetterErrors = statement<{ queue: number }, PostgresLetterNote>
 export const deleteLetters = statement<{ queue: number; ids: readonly string[] }>(`
   DELETE FROM mpreg.message
   WHERE queue = @queue AND name = ANY (@ids::text[]) AND ${DEAD}
-    AND ${UNRESERVED} AND ${APPLIES_EVENTS}
+    AND ${UNRESERVED}
   RETURNING id`)
 
 export const reserveLetters = statement<MovedIds & { seconds: number }, PostgresLetter>(`
@@ -59,7 +67,7 @@ const RESERVED = `queue = @queue AND name = ANY (@ids::text[]) AND ${DEAD} AND r
 
 export const deleteReservedLetters = statement<MovedIds>(`
   DELETE FROM mpreg.message
-  WHERE ${RESERVED} AND ${APPLIES_EVENTS}`)
+  WHERE ${RESERVED}`)
 
 export const releaseLetters = statement<MovedIds>(`
   UPDATE mpreg.message SET reporter = NULL, reported = NULL
@@ -77,12 +85,11 @@ export const insertLetter = statement<
     @deliveriesMax, @pulledSeconds, @pushedSeconds, @attempts, @reason, @detail,
     @reasonCode, @jobFacts::jsonb IS NOT NULL, @priority, @maxRetries, @delaySeconds,
     ARRAY(SELECT json_array_elements_text(@consumers::json)), to_timestamp(@diedAt::float8)
-  WHERE ${APPLIES_EVENTS}
   ON CONFLICT (queue, name) DO NOTHING`)
 
 export const pruneLetters = statement<{ queue: number; kept: number }>(`
   DELETE FROM mpreg.message
-  WHERE ${APPLIES_EVENTS} AND id = ANY (ARRAY(
+  WHERE id = ANY (ARRAY(
     SELECT id FROM mpreg.message
     WHERE queue = @queue AND ${DEAD}
     ORDER BY died DESC, id DESC
@@ -96,7 +103,7 @@ export const pruneLetters = statement<{ queue: number; kept: number }>(`
  */
 export const redriveLetters = statement<Selection>(`
   WITH chosen AS MATERIALIZED (
-    SELECT id, ${reasonCodeOf('message')} AS reason_code FROM mpreg.message
+    SELECT id, reason_code FROM mpreg.message
     WHERE queue = @queue AND ${DEAD} AND NOT is_replaced
       AND ${UNRESERVED}
       AND (@ids::text[] IS NULL OR name = ANY (@ids))
@@ -109,13 +116,13 @@ export const redriveLetters = statement<Selection>(`
     SET id = back.new_id, first_id = coalesce(m.first_id, m.id), sent = now(), attempt = 0,
         died = NULL, reason = NULL, reason_code = NULL, detail = NULL, consumers = NULL, postponed = NULL,
         rank = CASE (SELECT config::json->>'queue_type' FROM mpreg.queue WHERE number = @queue)
-          WHEN 'priority' THEN coalesce(${optionOf('m', 'priority')}, 0)
+          WHEN 'priority' THEN coalesce(m.priority, 0)
           ELSE 0
         END,
-        deliveries_max = CASE WHEN ${isJob('m')} OR m.postponed IS NOT NULL
+        deliveries_max = CASE WHEN m.is_job OR m.postponed IS NOT NULL
           THEN ${OWN_DELIVERIES_MAX} ELSE m.deliveries_max END
     FROM back
-    WHERE ${lookedUp('m.id', 'back.id')} AND ${APPLIES_EVENTS}
+    WHERE ${lookedUp('m.id', 'back.id')}
     RETURNING ${REDRIVEN_COLUMNS}, back.reason_code),
   ${enqueueRedriven('redriven')}
   SELECT id FROM redriven WHERE (SELECT count FROM held) >= 0`)

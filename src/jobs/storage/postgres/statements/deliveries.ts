@@ -7,8 +7,7 @@ import { JOB_PARTS, JOB_POSTPONED_SECONDS } from '../../job-table.ts'
 import { type LeaseVerdict, RECOVERY_SECONDS } from '../delivery-leases.ts'
 import { DELIVERED_AT, HAS_TIME } from '../functions/fragments.ts'
 import { REPLACED_GRACE } from '../key-schema.ts'
-import { APPLIES_EVENTS, EVENT_COLUMNS, EVENTS, jobsIn, keepStart } from '../life-cycle.ts'
-import { isJob } from '../older-rows.ts'
+import { EVENT_COLUMNS, EVENTS, jobsIn, keepStart } from '../life-cycle.ts'
 import type {
   PostgresClaim,
   PostgresFailure,
@@ -77,7 +76,7 @@ export const giveBack = (
   WITH returned AS (
     UPDATE mpreg.message m
     SET ${changes}, owner = NULL, consumers = NULL
-    WHERE ${condition} AND m.deliveries_max > 0 AND ${APPLIES_EVENTS}
+    WHERE ${condition} AND m.deliveries_max > 0
     RETURNING ${EVENT_COLUMNS}, replace_key),
   given_back AS (${EVENTS.giveBack(jobsIn('returned'))})
   SELECT queue, replace_key AS "replaceKey" FROM returned`
@@ -121,7 +120,7 @@ export const deferMessage = statement<Claimed & { seconds: number }, LeftFlight>
 export const excuseDelivery = statement<Claimed>(`
   UPDATE mpreg.message m
   SET deliveries_max = m.deliveries_max + 1, postponed = coalesce(m.postponed, now())
-  WHERE ${CLAIMED} AND m.deliveries_max > 0 AND ${APPLIES_EVENTS}
+  WHERE ${CLAIMED} AND m.deliveries_max > 0
   RETURNING name`)
 
 const TIMEOUT_SECONDS = "CASE WHEN m.consumers = '{}' THEN m.pushed_for ELSE m.pulled_for END"
@@ -137,7 +136,7 @@ export const extendDeadline = statement<Claimed & { seconds: number | undefined 
   WITH moved AS (
     UPDATE mpreg.message m
     SET ${movedDeadline(EXTENDED_DUE)}, owner = coalesce(m.owner, @owner::text)
-    WHERE ${CLAIMED} AND ${APPLIES_EVENTS}
+    WHERE ${CLAIMED}
     RETURNING ${MOVED_COLUMNS}),
   kept AS (${keepStart(jobsIn('moved'))})
   SELECT name FROM moved`)
@@ -197,7 +196,7 @@ const APPLY_FAILURES = `
   cancelled AS (
     DELETE FROM mpreg.message m
     USING failure f
-    WHERE ${lookedUp('m.id', 'f.id')} AND f.deliveries_max = 0 AND ${APPLIES_EVENTS}
+    WHERE ${lookedUp('m.id', 'f.id')} AND f.deliveries_max = 0
     RETURNING m.queue, m.name),
   failed AS (
     UPDATE mpreg.message m
@@ -214,7 +213,7 @@ const APPLY_FAILURES = `
           CASE WHEN f.wait > 0 THEN now() + f.wait * interval '1 s' END)
         END
     FROM failure f
-    WHERE ${lookedUp('m.id', 'f.id')} AND f.deliveries_max > 0 AND ${APPLIES_EVENTS}
+    WHERE ${lookedUp('m.id', 'f.id')} AND f.deliveries_max > 0
     RETURNING ${EVENT_COLUMNS}, f.dies, f.consumers, f.delivered, m.reason, m.detail, m.replace_key,
       CASE WHEN f.dies THEN m.body END AS body),
   requeued_jobs AS (${EVENTS.requeue(jobsIn('failed', 'NOT dies'))}),
@@ -242,7 +241,7 @@ export const failDelivery = statement<
     JOIN mpreg.queue q ON q.number = m.queue,
     LATERAL (SELECT m.deliveries_max + (@isPostponed::boolean IS TRUE
       AND coalesce(m.postponed, now()) > now() - interval '${JOB_POSTPONED_SECONDS} s'
-      AND m.deliveries_max > 1 AND ${isJob('m')})::integer AS allowed) postponement
+      AND m.deliveries_max > 1 AND m.is_job)::integer AS allowed) postponement
     WHERE ${CLAIMED}
     FOR UPDATE OF m),
   thrown AS (
@@ -279,7 +278,7 @@ export const revokeLeases = statement<Sweep>(`
   WITH moved AS (
     UPDATE mpreg.message m
     SET ${movedDeadline(`now() + interval '${RECOVERY_SECONDS} s'`)}, owner = NULL
-    WHERE ${APPLIES_EVENTS} AND m.id = ANY (ARRAY(
+    WHERE m.id = ANY (ARRAY(
       SELECT m.id
       FROM mpreg.queue q
       CROSS JOIN ${lockOverdue('consumers IS NOT NULL AND mpreg.is_leased(owner, consumers, due, pulled_for)', 'id')}
@@ -314,7 +313,7 @@ export const reclaimOverdue = statement<
 export const promoteDelayed = statement<Sweep, { queue: number }>(`
   WITH promoted AS (
     UPDATE mpreg.message SET due = NULL
-    WHERE ${APPLIES_EVENTS} AND id = ANY (ARRAY(
+    WHERE id = ANY (ARRAY(
       SELECT m.id
       FROM mpreg.queue q
       CROSS JOIN ${lockOverdue('consumers IS NULL AND NOT is_replaced', 'id')}

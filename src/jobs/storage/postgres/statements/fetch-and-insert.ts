@@ -1,7 +1,7 @@
 /** The fetches that also insert new messages, and deliver those for which they have room. */
 import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
 import { checksEncryptionOf } from '../functions/required-encryption.ts'
-import { APPLIES_EVENTS, ENTERING_COLUMNS, enqueueAdded } from '../life-cycle.ts'
+import { ENTERING_COLUMNS, enqueueAdded } from '../life-cycle.ts'
 import { SETTLING, type Settling } from './acknowledge.ts'
 import { batchOf } from './batches.ts'
 import {
@@ -81,7 +81,7 @@ const build = (
       CASE WHEN turn <= places THEN ${consumerAt('found + turn')} END,
       CASE WHEN turn <= places THEN now() + pulled_for * interval '1 s' END
     FROM room, sent
-    WHERE is_free AND ${APPLIES_EVENTS} AND ${checksEncryptionOf('ARRAY[@queue::integer]')}
+    WHERE is_free AND ${checksEncryptionOf('ARRAY[@queue::integer]')}
     ORDER BY place
     ${contents === 'jobs' ? `RETURNING ${ENTERING_COLUMNS}), ${enqueueAdded('added', 'new')}` : ')'}
   ${settling === undefined ? '' : `${SETTLED_ROW} WHERE ${LIMIT_WAITS} UNION ALL`}
@@ -107,7 +107,7 @@ const buildFair = (hasIds: boolean): Statement<Fetch & Offered, Fetched> =>
     INSERT INTO mpreg.message AS m (queue, ${NAMES}, fair_key, is_job, delay_seconds)
     SELECT @queue, ${NAMES}, fair_key, job_facts IS NOT NULL, 0
     FROM room, sent
-    WHERE is_free AND ${APPLIES_EVENTS} AND ${checksEncryptionOf('ARRAY[@queue::integer]')}
+    WHERE is_free AND ${checksEncryptionOf('ARRAY[@queue::integer]')}
     ORDER BY place
     RETURNING ${ENTERING_COLUMNS}),
   ${enqueueAdded('added', 'new')}

@@ -3,14 +3,7 @@
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { checksEncryptionOf } from '../functions/required-encryption.ts'
 import { REPLACEABLE, UNDELIVERED } from '../key-schema.ts'
-import {
-  APPLIES_EVENTS,
-  ENTERING_COLUMNS,
-  EVENT_COLUMNS,
-  EVENTS,
-  enqueueAdded,
-  jobsIn,
-} from '../life-cycle.ts'
+import { ENTERING_COLUMNS, EVENT_COLUMNS, EVENTS, enqueueAdded, jobsIn } from '../life-cycle.ts'
 import type { PostgresAdded, PostgresMessage } from '../queue-store-types.ts'
 import { batchOf, column, jsonTexts } from './batches.ts'
 
@@ -75,7 +68,7 @@ const INSERT_PLAIN = `
   INSERT INTO mpreg.message AS m (${NAMES}, is_job, delay_seconds, due)
   SELECT ${NAMES}, job_facts IS NOT NULL, delay, ${DUE}
   FROM ${batchOf(SENT)} s
-  WHERE ${APPLIES_EVENTS} AND ${CHECKS_ENCRYPTION}
+  WHERE ${CHECKS_ENCRYPTION}
   ORDER BY place`
 
 /**
@@ -154,7 +147,7 @@ const checked = (contents: BatchContents, ticks?: typeof TICKS) =>
     INSERT INTO mpreg.message AS m (${NAMES}, fair_key, replace_key, is_job, delay_seconds, due)
     SELECT ${NAMES}, fair_key, replace_key, job_facts IS NOT NULL, delay, ${DUE}
     FROM s
-    WHERE ${APPLIES_EVENTS} AND ${CHECKS_ENCRYPTION} AND CASE (
+    WHERE ${CHECKS_ENCRYPTION} AND CASE (
         SELECT count(*) FROM fresh WHERE fresh.queue = s.queue AND text IN (fingerprint, repeat_key))
       WHEN num_nonnulls(fingerprint, repeat_key) THEN true
       WHEN 0 THEN false
@@ -170,7 +163,7 @@ const checked = (contents: BatchContents, ticks?: typeof TICKS) =>
   -- message is being delivered, or being replaced by another sender.
   replaced AS (
     DELETE FROM mpreg.message m
-    WHERE ${APPLIES_EVENTS} AND id = ANY (ARRAY(
+    WHERE id = ANY (ARRAY(
       SELECT id FROM mpreg.message
       WHERE id = ANY (ARRAY(
           SELECT m.id

@@ -2,7 +2,6 @@
 
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { inSlotStages, WAITING_STAGES } from '../job-slots.ts'
-import { APPLIES_EVENTS } from '../life-cycle.ts'
 import type {
   PostgresQueueDeaths,
   PostgresQueueDefinition,
@@ -136,7 +135,7 @@ export const reconfigureQueue = statement<{ queue: number; expected: string; con
 
 export const deleteQueue = statement<Named>(`
   DELETE FROM mpreg.queue
-  WHERE cluster = @cluster AND name = @name AND ${APPLIES_EVENTS}
+  WHERE cluster = @cluster AND name = @name
   RETURNING number`)
 
 /** A copied queue becomes an ordinary one when it is first resumed. */

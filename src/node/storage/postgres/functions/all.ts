@@ -2,21 +2,15 @@
  * The present definition of every function and trigger of the schema. The released migrations still
  * contain earlier bodies, which these replace in the same transaction.
  *
- * Nodes of earlier releases keep calling the functions that they know, so those keep their
- * parameters and their results. A function must not have the row type of `mpreg.job` or
- * `mpreg.message` in its signature unless release 0.4.0 had it, because that release's dumps could
- * not drop the table.
+ * During a rolling upgrade, the nodes of the last release keep calling the functions that they
+ * know, so those keep their parameters and their results. Give no new function the row type of a
+ * table in its signature, because an earlier dump with `--clean` could then not drop that table.
  */
 
 import { ERASURE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/erasure.ts'
 import { JOB_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/jobs.ts'
 import { KEPT_RUN_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/kept-runs.ts'
 import { MESSAGE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/messages.ts'
-import {
-  ENCRYPTED_WORK_FUNCTIONS,
-  OLDER_DESCENDANT_FUNCTIONS,
-  OLDER_WRITER_FUNCTIONS,
-} from '../../../../jobs/storage/postgres/functions/older-writers.ts'
 import { ORDER_KEY_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/order-keys.ts'
 import { REQUIRED_ENCRYPTION_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/required-encryption.ts'
 import { SCHEDULE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/schedules.ts'
@@ -37,9 +31,6 @@ export const FUNCTIONS: string = [
   SLOT_FUNCTIONS,
   TAG_FUNCTIONS,
   ERASURE_FUNCTIONS,
-  OLDER_WRITER_FUNCTIONS,
-  OLDER_DESCENDANT_FUNCTIONS,
-  ENCRYPTED_WORK_FUNCTIONS,
   REQUIRED_ENCRYPTION_FUNCTIONS,
   SCHEDULE_FUNCTIONS,
   COORDINATION_FUNCTIONS,

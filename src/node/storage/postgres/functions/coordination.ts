@@ -9,7 +9,6 @@ BEGIN
   END IF;
 END $$;
 
--- Nodes of earlier releases take their revisions here too.
 CREATE OR REPLACE FUNCTION mpreg.next_revision(in_cluster text) RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
   fresh bigint;

@@ -32,6 +32,7 @@ import { deliveryTimes } from './119-delivery-times.ts'
 import { messageColumns } from './121-message-columns.ts'
 import { tags } from './122-tags.ts'
 import { parkedMessages } from './131-parked-messages.ts'
+import { withoutOlderWriters } from './142-without-older-writers.ts'
 import type { Migration } from './migration.ts'
 
 /**
@@ -45,10 +46,9 @@ const functions: Migration = {
   locks: {
     message: 'ACCESS EXCLUSIVE',
     job: 'ACCESS EXCLUSIVE',
-    job_part: 'SHARE ROW EXCLUSIVE',
-    key_change: 'SHARE ROW EXCLUSIVE',
+    key_change: 'ACCESS EXCLUSIVE',
     queue: 'ACCESS EXCLUSIVE',
-    schedule: 'SHARE ROW EXCLUSIVE',
+    schedule: 'ACCESS EXCLUSIVE',
   },
   sql: FUNCTIONS,
 }
@@ -91,5 +91,7 @@ export const MIGRATIONS: readonly Migration[] = [
   tags,
   { number: 130, name: 'functions', locks: {}, sql: '' },
   parkedMessages,
+  { number: 141, name: 'functions', locks: {}, sql: '' },
+  withoutOlderWriters,
   functions,
 ]

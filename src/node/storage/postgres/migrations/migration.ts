@@ -2,9 +2,9 @@
  * One step of the schema. A node applies every migration that the table `mpreg.migration` does not
  * list, in the order of their numbers and in one transaction.
  *
- * Nodes of earlier releases keep running on the migrated database. A migration may therefore add
- * tables, indexes and columns that have a default. It must not remove or rename anything that a
- * released statement uses. Every table needs a primary key, because logical replication cannot
+ * Nodes of the last release keep running on the migrated database. A migration may therefore add
+ * tables, indexes and columns that have a default. It must not remove or rename anything that their
+ * statements use. Every table needs a primary key, because logical replication cannot
  * publish an update or a delete without one. Functions and triggers belong in `../functions`.
  *
  * A dump that an earlier release made with `--clean` drops the record of a migration, but not its
@@ -23,7 +23,7 @@ export interface Migration {
    */
   readonly locks?: Readonly<Record<string, LockMode>>
   /**
-   * Set only for the migrations that releases up to 0.3.0 applied without recording them. The SQL
+   * Set only for the first migrations, which a database may have without a record of them. The SQL
    * condition holds if the database already has the changes.
    */
   readonly presentIf?: string

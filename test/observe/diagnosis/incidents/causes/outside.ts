@@ -32,8 +32,8 @@ async function sessionOf({ databaseUrl, name }: ProgramRole) {
  * run in one transaction, so no consumer sees the messages.
  */
 const HANDLED_MESSAGES = `
-  INSERT INTO mpreg.message (queue, name, topic, rank, fair_key, body, deliveries_max, pulled_for, pushed_for)
-  SELECT number, gen_random_uuid(), 'handled', 0, '', '{}', 1, 30, 30
+  INSERT INTO mpreg.message (queue, name, topic, rank, fair_key, body, is_job, deliveries_max, pulled_for, pushed_for)
+  SELECT number, gen_random_uuid(), 'handled', 0, '', '{}', false, 1, 30, 30
   FROM mpreg.queue, generate_series(1, 5000) WHERE name = 'thumbnails';
   DELETE FROM mpreg.message WHERE id > (SELECT lastval()) - 6000 AND topic = 'handled'`
 
