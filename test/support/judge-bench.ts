@@ -47,14 +47,8 @@ export const slow = quote(timed(80, 450))
 export class Bench {
   now = 0
   names: FabricNames = NAMES
-  judge: WorkJudge
+  judge = new WorkJudge(0)
   found: readonly Degradation[] = []
-  readonly #flags: ConstructorParameters<typeof WorkJudge>[1]
-
-  constructor(flags?: ConstructorParameters<typeof WorkJudge>[1]) {
-    this.#flags = flags
-    this.judge = new WorkJudge(0, flags)
-  }
 
   /** Feeds the same rows several times, and returns the sentences of the problems at the end. */
   run(intervals: number, rows: WorkRow[], more: Partial<JudgedInterval> = {}): string[] {
@@ -78,7 +72,7 @@ export class Bench {
   handOver(): void {
     const { changes, watchedSince } = this.judge
     const watches = JSON.parse(JSON.stringify(this.judge.save(() => true)))
-    this.judge = new WorkJudge(watchedSince, this.#flags)
+    this.judge = new WorkJudge(watchedSince)
     for (const saved of watches) this.judge.adopt(saved, this.now)
     for (const change of changes) this.judge.changed(change)
   }

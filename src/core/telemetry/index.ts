@@ -88,10 +88,6 @@ export type { ClockOffset } from './doctor/facts/clock-offsets.ts'
 export { type FactsOf, factsOf } from './doctor/facts/facts-shape.ts'
 export { FailingFunctions, isFailing } from './doctor/facts/failing-functions.ts'
 export {
-  dialFailureOf,
-  particularsOf,
-} from './doctor/facts/failure-texts.ts'
-export {
   type AddressState,
   type AlertFacts,
   type BrokenRouteFacts,
@@ -305,8 +301,6 @@ export {
   givenName,
   isNodeDrained,
   JUDGE_LABEL,
-  JUDGES_ALL_KINDS_LABEL,
-  JUDGES_ROUTES_LABEL,
   labelsOf,
   nodeName,
   reportIn,

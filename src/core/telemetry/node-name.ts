@@ -35,8 +35,7 @@ export function labelsOf(
   return [
     `${VERSION}${version}`,
     JUDGE_LABEL,
-    JUDGES_ALL_KINDS_LABEL,
-    JUDGES_ROUTES_LABEL,
+    ...JUDGES_ALL_KINDS_LABELS,
     ...(DEFAULTS.has(name.trim()) ? [] : [`${NAME}${name.slice(0, NAME_MAX)}`]),
     ...(release ? [`${RELEASE}${release.slice(0, NAME_MAX)}`] : []),
     ...(sharesQueues ? [SHARED_QUEUES] : []),
@@ -65,12 +64,10 @@ export function reportIn(labels: readonly string[]): Deployment & {
   }
 }
 
-/** Marks a node that accepts summaries of other nodes' work. Nodes before 0.4.0 do not. */
+/** Marks a node that accepts summaries of other nodes' work. */
 export const JUDGE_LABEL = 'judge'
-/** Marks a judge that also takes the kinds of work that release 0.4.0 does not know. */
-export const JUDGES_ALL_KINDS_LABEL = 'judge-2'
-/** Marks a judge that also takes routes, which release 0.5.0 does not know. */
-export const JUDGES_ROUTES_LABEL = 'judge-3'
+/** Nodes of 0.8.0 send all kinds of work only to a judge that also has these labels. */
+const JUDGES_ALL_KINDS_LABELS = ['judge-2', 'judge-3']
 export const DRAINED_LABEL = 'node-state=drained'
 const NAME = 'node-name='
 const VERSION = 'node-version='

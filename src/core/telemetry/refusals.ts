@@ -68,9 +68,6 @@ export type RefusalKind =
    */
   | 'output'
 
-/** Custom systems that were written for release 0.7 do not expect these kinds. */
-const UNLISTED_KINDS: ReadonlySet<RefusalKind> = new Set(['delivery', 'send', 'sync', 'own_route'])
-
 /**
  * The requirements of a refused call besides the function name. They are used to tell when the call
  * could be served.
@@ -120,7 +117,6 @@ export interface Refusal {
   readonly latest_at?: readonly number[]
   /** The detail of the latest refusal. It may be empty. */
   readonly detail: string
-  /** Read this with `particularsOf`, because older nodes do not report it. */
   readonly particulars?: RefusalParticulars
   /**
    * The requirements of the latest refused call. Set only if functions with that name are known.
@@ -160,10 +156,8 @@ export interface RefusalLedger {
   /**
    * Returns the records, newest first.
    * @param max The maximum number to return.
-   * @param options The kinds `delivery`, `send`, `sync` and `own_route` are listed only with
-   *   `ofAllKinds`.
    */
-  list(max?: number, options?: { readonly ofAllKinds?: boolean }): Refusal[]
+  list(max?: number): Refusal[]
   snapshot(): RefusalLedgerSnapshot
 }
 
@@ -220,10 +214,7 @@ export function createRefusalLedger(
       latestFirst(records).filter(
         (record) => record.kind === kind && record.subject === subject.slice(0, TEXT_MAX),
       ),
-    list: (limit = max, { ofAllKinds = false } = {}) =>
-      latestFirst(records)
-        .filter(({ kind }) => ofAllKinds || !UNLISTED_KINDS.has(kind))
-        .slice(0, limit),
+    list: (limit = max) => latestFirst(records).slice(0, limit),
     snapshot: () => ({
       kept: records.size,
       max,

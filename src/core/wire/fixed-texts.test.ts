@@ -18,11 +18,6 @@ const RELEASED = [
     'Connection rejected: cluster_id mismatch. Local: eu.1, Remote: us.2. Cross-federation',
     { local: 'eu.1', remote: 'us.2' },
   ],
-  [
-    'ROUTE_SENDER_TEXT',
-    'late, announced by ws://a:1 of cluster eu',
-    { sender: 'ws://a:1', cluster: 'eu' },
-  ],
   ['DIAL_STATUS_TEXT', 'WebSocket connection failed: ws://a:1 answered 401: no token', 401],
   ['FAILED_RUN_TEXT', 'Error: declined (run order-7)', 'order-7'],
   ['LOCK_HOLDER_TEXT', 'cron at 10.0.0.1:4711', { program: 'cron', remote: '10.0.0.1:4711' }],

@@ -66,15 +66,6 @@ export const CLUSTER_MISMATCH_TEXT: FixedText<{ readonly local: string; readonly
     },
   }
 
-/** The node that sent a refused route, and the cluster that advertised the route. */
-export const ROUTE_SENDER_TEXT: FixedText<{ readonly sender: string; readonly cluster: string }> = {
-  write: ({ cluster, sender }) => `announced by ${sender} of cluster ${cluster}`,
-  read(message) {
-    const [, sender, cluster = ''] = /announced by (\S+) of cluster ?(\S*)/.exec(message) ?? []
-    return sender === undefined ? undefined : { sender, cluster }
-  },
-}
-
 /** The cluster whose call a node has refused by its rules for other clusters. */
 export const FOREIGN_CALLER_TEXT: FixedText<string> = {
   write: (cluster) => `Node of cluster '${cluster}'`,

@@ -92,7 +92,7 @@ export class WorkerSession implements OwnNode {
       ...given,
       timers: { ...given.timers, after: this.#timers.after, every: this.#timers.every },
     }
-    const work = new WorkTable(env, () => name, defaultFlagsOf(options.program.defaults))
+    const work = new WorkTable(env, () => name)
     this.#guard = new PreviewGuard(options.own, clusterId)
     const storage = openPostgresStorage({
       url: options.databaseUrl as string,

@@ -170,7 +170,7 @@ export class Audit {
     return this.#files
   }
 
-  /** @param keys The key-value store in which older versions may have left their records. */
+  /** @param keys The key-value store, in which a database may still have stored records. */
   async open(keys: Promised<KeyValueStore> | undefined): Promise<void> {
     const known: AuditRecord[] = []
     try {
@@ -187,7 +187,7 @@ export class Audit {
         `the last audit record was incomplete, and was removed: ${printable(this.#files.torn, TORN_SHOWN_MAX)}`,
       )
     if (this.#files.latest === undefined && keys !== undefined)
-      await this.#migrateLegacyRecords(keys, this.#files)
+      await this.#migrateStoredRecords(keys, this.#files)
     for await (const record of this.#files.read(0, Number.POSITIVE_INFINITY)) {
       if (known.push(auditRecordOf(record)) === LISTED_MAX) break
     }
@@ -276,8 +276,8 @@ export class Audit {
     }
   }
 
-  /** Migrates the records that older versions kept in the database to the audit files. */
-  async #migrateLegacyRecords(
+  /** Moves the records that are stored in the key-value store to the audit files. */
+  async #migrateStoredRecords(
     keys: Promised<KeyValueStore>,
     { append }: RecordFiles,
   ): Promise<void> {

@@ -12,7 +12,6 @@ import {
 const { optional, orNull, record, text } = factsOf
 
 const facts = record({
-  /** Absent in the facts of nodes that run an older version. */
   audit: optional(record({ path: orNull(text), error: optional(text) })),
 })
 export type AuditNodeFacts = FactsOf<typeof facts>

@@ -44,7 +44,7 @@ export type {
   SettingsViews,
   TimelineQuestion,
 } from './management/views.ts'
-export type { NewerWork, TimeRange, WorkFilter, WorkViews } from './management/work-views.ts'
+export type { FurtherWork, TimeRange, WorkFilter, WorkViews } from './management/work-views.ts'
 export type { NodeFigures, StoreFigures, WorkTotal } from './prometheus/figures.ts'
 export { renderMetricsGuide } from './prometheus/guide.ts'
 export type { ScrapedNode } from './prometheus/targets.ts'

@@ -120,8 +120,8 @@ function failureLines(what: string, cause: unknown): string[] {
 }
 
 /**
- * An older copy of this package would start a real node. Any other copy has its own classes of
- * errors, so the application would not recognise those of the replay.
+ * Another copy of this package has its own classes of errors,
+ * so the application would not recognise those of the replay.
  */
 function refuseOtherCopy(file: string): void {
   let imported: string | undefined

@@ -132,17 +132,11 @@ export const topCommands: readonly TopCommand[] = [
       'dns-register':
         'mpreg client dns-register --name feed --namespace market --port 9000 --target 10.0.1.7',
       'dns-list': 'mpreg client dns-list --namespace market',
-      'dns-describe': 'mpreg client dns-describe --name feed',
       'dns-resolve':
         'mpreg client dns-resolve --port 5300 --qname _svc._tcp.feed.market.mpreg --qtype SRV',
       'dns-unregister': 'mpreg client dns-unregister --name feed --namespace market --port 9000',
       'dns-node-encode': 'mpreg client dns-node-encode ws://10.9.8.7:6500',
       'dns-node-decode': 'mpreg client dns-node-decode b32-o5ztulzpgeyc4ojohaxdoorwguyda',
-      'resolver-cache-stats': 'mpreg client resolver-cache-stats',
-      'resolver-resync': 'mpreg client resolver-resync',
-      'namespace-policy validate': 'mpreg client namespace-policy validate --rules-file rules.json',
-      'namespace-policy apply':
-        'mpreg client namespace-policy apply --rules-file rules.json --enabled',
       'namespace-policy export': 'mpreg client namespace-policy export',
       'namespace-policy audit': 'mpreg client namespace-policy audit --limit 10',
     },

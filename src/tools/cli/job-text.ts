@@ -109,9 +109,7 @@ function given(text: string | null): string[] {
 }
 
 function obstacleLines(job: JobDetail): string[] {
-  const { delayed_until: until, slot_holders: holders = [] } = job
-  // A node of release 0.5.0 reports only the runs that are in the way.
-  const reason = job.wait_reason ?? (job.slot_holders && 'its turn to begin')
+  const { delayed_until: until, slot_holders: holders = [], wait_reason: reason } = job
   if (reason === undefined) return []
   if (until !== undefined) return [`${reason} at ${localTime(until)}`]
   return holders.length === 0 ? [reason] : [`${reason}, behind these runs:`, ...holders]

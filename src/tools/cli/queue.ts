@@ -38,7 +38,7 @@ import { type FormatFlags, formatOption, printBody, printShort } from './output/
 import { indentJson } from './output/json-output.ts'
 import { listAt, objectAt, textAt } from './output/json-value.ts'
 import { CommandFailure, UsageError } from './output/outcome.ts'
-import { queueTable, wideQueueTable } from './output/queue-table.ts'
+import { queueTable } from './output/queue-table.ts'
 import { zonedTime } from './output/table.ts'
 import { blockedJobs, declareJobs } from './queue-jobs.ts'
 import { confirmed } from './terminal/confirm.ts'
@@ -131,18 +131,13 @@ function declareQueues(queue: Command): void {
   connecting(queue.command('list'))
     .description(QUEUE_OPERATIONS.queue_list.summary)
     .argument('[pattern]', 'list only matching names; * and # are wildcards')
-    .option('--wide', 'show the options of each queue in place of its counts, as release 0.2.0 did')
     .addOption(formatOption('table'))
-    .action(
-      (
-        pattern: string | undefined,
-        { format = 'table', wide, ...flags }: ListedFlags & { wide?: boolean },
-      ) =>
-        withClient(flags, async (client) => {
-          const text = await ask(client, 'queue_list', { pattern: pattern ?? null })
-          if (format !== 'table') return printBody(`{"queues":${text}}`, format)
-          printBody(wide ? wideQueueTable(text) : await queueTable(client, text, pattern), format)
-        }),
+    .action((pattern: string | undefined, { format = 'table', ...flags }: ListedFlags) =>
+      withClient(flags, async (client) => {
+        const text = await ask(client, 'queue_list', { pattern: pattern ?? null })
+        if (format !== 'table') return printBody(`{"queues":${text}}`, format)
+        printBody(await queueTable(client, text, pattern), format)
+      }),
     )
 
   commandOf(queue, 'queue_declare')
@@ -169,7 +164,6 @@ function declareQueues(queue: Command): void {
         queue_name: name,
         config: pairs(flags.option) ?? null,
         ...clusterOf(flags),
-        // Omitted unless given, because nodes of older releases do not know this argument.
         force: flags.force,
       }
       return request(flags, 'queue_create', kwargs, (answer) => answer.error_message ?? undefined)
@@ -394,10 +388,7 @@ function clusterOf({ targetCluster }: ClusterFlags) {
   return { target_cluster: targetCluster ?? null }
 }
 
-/**
- * Prints the lists in a `queue_info` result as tables, such as schedules and progress. Nodes of
- * older releases do not report them.
- */
+/** Prints the lists in a `queue_info` result as tables, such as schedules and progress. */
 function printLists(info: unknown): void {
   const schedules = listAt(info, 'schedules').map((schedule) => {
     // Show the next due time in the schedule's own time zone, which is printed next to it.

@@ -100,7 +100,7 @@ async function withRuns(
   const target = flags.url === undefined ? defaultTarget() : meantDatabase(flags.url)
   if (target === undefined || 'urls' in target)
     return withClient({ ...flags, ...(target && { url: target.urls }) }, (client) =>
-      use(client, () => queuesAt(client)).catch(explainOldNode),
+      use(client, () => queuesAt(client)).catch(explainMissingQueues),
     )
   const { connectToDatabase } = await import('../../jobs/database-client/index.ts')
   const client = await connectToDatabase({
@@ -136,13 +136,10 @@ async function queuesAt(node: RunSource): Promise<string[]> {
   ]
 }
 
-function explainOldNode(cause: unknown): never {
-  const isOld =
-    cause instanceof RpcError &&
-    (cause.rpcCode === RPC_CODES.commandNotFound || thrownClassOf(cause) === 'JobArgumentError')
-  if (!isOld) throw cause
+function explainMissingQueues(cause: unknown): never {
+  if (!(cause instanceof RpcError && cause.rpcCode === RPC_CODES.commandNotFound)) throw cause
   throw new CommandFailure(
-    'This node cannot export runs, because it has no queues or is of release 0.5.0 or earlier. Name another node with --url, or upgrade this one.',
+    'This node cannot export runs, because it has no queues. Name another node with --url.',
     { cause },
   )
 }

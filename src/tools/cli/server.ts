@@ -47,7 +47,7 @@ export function declareServerCommands(server: Command, program: Command): void {
 
   server
     .command('start-config')
-    .description('Run a node from a settings file. Deprecated: use mpreg server start FILE.')
+    .description('Run a node from a settings file, without options for settings.')
     .argument('<file>', 'settings file')
     .action((file: string) => run(file, verbosity(program)))
 

@@ -20,7 +20,6 @@ import { Bench, healthy, row, slow, timed } from '../../support/judge-bench.ts'
 import { reachableBytes } from '../../support/reachable-bytes.ts'
 
 const MB = 1e6
-const FLAGS = { boundsMemory: true, reportsRareFailures: true }
 
 /** Returns a text without digits that shares no memory with any other. */
 function text(number: number, characters: number): string {
@@ -107,9 +106,9 @@ function largeSpan(number: number, kind: number): KeptSpan {
 
 it('limits its kept traces and its list of calls, even if every span is large', async () => {
   const env = createVirtualEnv({ seed: 1 })
-  const { examples } = new WorkTable(env, () => 'web', FLAGS)
+  const { examples } = new WorkTable(env, () => 'web')
   const keeper = { keepProblemTrace() {} }
-  const traces = new ProblemTraces({ clock: env.clock, examples, keeper, ...FLAGS })
+  const traces = new ProblemTraces({ clock: env.clock, examples, keeper })
   examples.tap.watch({ names: [], wantsOrdinary: true })
   function record(): void {
     let number = 0
@@ -133,16 +132,9 @@ it('limits its kept traces and its list of calls, even if every span is large', 
   expect(examples.pinned.has(traceIdOf(fresh.trace))).toBe(true)
 })
 
-it('lists 1,000 calls of any size without the defaults of 0.8', () => {
-  const { examples } = new WorkTable(createVirtualEnv({ seed: 1 }), () => 'web')
-  const span = largeSpan(0, 1)
-  for (let call = 0; call < 1_001; call++) examples.list({ span, caller: 'web', outcome: 'failed' })
-  expect(examples.listed()).toHaveLength(1_000)
-})
-
 it('limits its sampled cases, even if each has many long attributes', async () => {
   const env = createVirtualEnv({ seed: 1 })
-  const { cases } = new WorkTable(env, () => 'web', FLAGS)
+  const { cases } = new WorkTable(env, () => 'web')
   async function sample(): Promise<void> {
     for (let number = 0; number < 12_000; number++) {
       if (number % 1_000 === 0) await env.advance(10_000)
@@ -158,7 +150,7 @@ it('limits its sampled cases, even if each has many long attributes', async () =
 
 it('measures hundreds of failing functions with long names within its bound', async () => {
   const env = createVirtualEnv({ seed: 1 })
-  const table = new WorkTable(env, () => 'web', FLAGS)
+  const table = new WorkTable(env, () => 'web')
   const series = table.series('call')
   const programs = Array.from({ length: 8 }, (_, at) => ({ program: text(at, 200) }))
   table.onInterval(() => {})
@@ -192,7 +184,7 @@ function largeRows(functions: number): WorkRow[] {
 }
 
 it('limits the series of its detectors, and goes on judging the oldest', async () => {
-  const bench = new Bench(FLAGS)
+  const bench = new Bench()
   bench.run(6, [healthy])
   const judge = () => bench.vary(13, () => [healthy, ...largeRows(170)])
   expect(await growthOf(judge)).toBeLessThan(100 * MB)
@@ -204,7 +196,7 @@ it("limits its copies of other nodes' baselines", async () => {
   const judge = new WorkJudge(0)
   for (let at = 0; at < 3; at++) judge.judge({ start: 10 * at, rows: largeRows(1) })
   const [saved] = judge.save(() => true)
-  const handovers = new Handovers('ws://web', new WorkJudge(0), FLAGS)
+  const handovers = new Handovers('ws://web', new WorkJudge(0))
   function receive(): void {
     for (let number = 0; number < 4_000; number++) {
       const series = { kind: 'call', name: text(number, 200) }

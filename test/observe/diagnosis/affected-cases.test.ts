@@ -71,13 +71,6 @@ it.each([
   const words = { alert_id: 'a', message: '', current_value: 9, threshold_value: 5 }
   const alerts = crossedThresholds.examine(examined({ alerts: [{ ...alert, ...words }] }))
   expect(isOneProblem(now, alerts)).toBe(explains)
-  // The alert of an older release says only which function it is about.
-  expect(
-    isOneProblem(
-      now,
-      alerts.map(({ cases: _cases, ...older }) => older),
-    ),
-  ).toBe(true)
 })
 
 it('lets a surge explain an alert about the calls that are refused for overload', () => {

@@ -21,7 +21,7 @@ const NAMES = {
 /** Returns a line for each problem that began. */
 export function falseProblems(seed: number, hours: number): string[] {
   const traffic = new HealthyTraffic(seed)
-  const judge = new WorkJudge(traffic.now, { reportsRareFailures: true })
+  const judge = new WorkJudge(traffic.now)
   const lines: string[] = []
   let open = new Set<string>()
   for (let interval = 0; interval < hours * 360; interval++) {

@@ -141,7 +141,7 @@ function withRecords(changes: readonly Change[], records: readonly AuditRecord[]
   const isRecorded = ({ at, node_id: node, subjects, type }: Change): boolean =>
     records.some((one) => {
       if (one.outcome !== 'done' || Math.abs(one.at - at) > SAME_SECONDS) return false
-      // Up to release 0.4.0, the record of an acknowledgement may have no action.
+      // A stored record of an acknowledgement may have no action.
       if ((one.action ?? ACTION_OF.problem_acknowledged) !== ACTION_OF[type]) return false
       // A change lists only the first few subjects of its problem.
       if (type === 'problem_acknowledged')

@@ -22,7 +22,7 @@ export function ComparedSettings() {
         {({ differences, unknown }) => (
           <>
             {unknown.length > 0 && (
-              <p class="warn">{`These nodes are not compared, because they do not answer or run an older version: ${unknown.map((id) => named(nameOf(id))).join(', ')}.`}</p>
+              <p class="warn">{`These nodes are not compared, because they do not answer: ${unknown.map((id) => named(nameOf(id))).join(', ')}.`}</p>
             )}
             <Differences
               title="Differences"

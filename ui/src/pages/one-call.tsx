@@ -100,7 +100,7 @@ function WholeTrace({ trace }: { readonly trace: Trace }) {
   )
 }
 
-/** A node of an older release knows only the call. */
+/** If the spans of a call are not kept, only its outcome is known. */
 function headlineOf({ call, work }: Trace): string {
   if (work !== undefined) return visible(traceHeadline(work, timeText))
   if (call === null) return ''

@@ -99,12 +99,10 @@ function sentenceOf({
   slot_holders: holders,
   state,
   steps,
-  wait_reason: given,
+  wait_reason: reason,
 }: JobDetail): string {
   const awaited = children.filter(({ is_awaited }) => is_awaited).length
   if (awaited > 0) return `This job is blocked: it waits for ${counted(awaited, 'other job')}.`
-  // A node of release 0.5.0 reports only the runs that are in the way.
-  const reason = given ?? (holders && 'its turn to begin')
   if (reason !== undefined) {
     const waits = `This run waits for ${visible(reason)}`
     if (until !== undefined) return `${waits} at ${clock(until, now.value, true)}.`

@@ -263,8 +263,7 @@ function ConsumerMark({
 }
 
 /**
- * Returns when the consumer last acknowledged a message. Nodes of older releases only report when
- * it last asked for messages.
+ * Returns when the consumer last acknowledged a message, or else when it last asked for messages.
  */
 function lastActivity({ last_acknowledged_at: acknowledged, last_at: asked }: Consumer): string {
   if (acknowledged === undefined) return asked === null ? '–' : `asked ${clock(asked, now.value)}`

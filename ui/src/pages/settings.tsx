@@ -98,14 +98,7 @@ export function Settings() {
               ],
               ['Its version', named(me.node.version)],
               ['You are', named(me.actor)],
-              [
-                'You may',
-                me.permissions
-                  // `drain` is part of `operate`, and is only reported for older clients.
-                  .filter((one) => one !== 'drain')
-                  .map((one) => PERMISSIONS[one] ?? visible(one))
-                  .join(', '),
-              ],
+              ['You may', me.permissions.map((one) => PERMISSIONS[one] ?? visible(one)).join(', ')],
             ]}
           </Facts>
           {mayReadChanges() && (

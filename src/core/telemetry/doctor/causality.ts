@@ -3,7 +3,7 @@
  * fault (faults.ts), one in `causes` and the other in `effects`.
  *
  * The cause must also fit the affected operations, by how they ended and by their number
- * (cases.ts). Nodes up to release 0.6.0 state neither. A fault in `effects` is only a name, so the
+ * (cases.ts). A fault in `effects` is only a name, so the
  * cause must have half of each amount that both state. So must the cause of a part with `cases`.
  *
  * For an ongoing cause that is sufficient: a node that is down explains the loss of anything
@@ -54,7 +54,6 @@ export function causesAmong(findings: ReadonlyMap<string, Finding>): ReadonlyMap
         rootOf(one, causeOf) !== key &&
         hasActedOn(cause, finding) &&
         coversCases(cause, finding) &&
-        !isSuperseded(effect, cause, finding) &&
         !isOfOtherStep(effect, cause, finding) &&
         fits(cause)
       )
@@ -111,7 +110,7 @@ function causeOfMost(
         )
         return cause === undefined ? [] : { ...part, cause }
       })
-    // The degradations of release 0.5.0 have only the stalls of their nodes, and do not mark them.
+    // The parts of a slow database or resource are the stalls of its nodes, which count together.
     const byRoot = Map.groupBy(explained, ({ cause, isJoint, of }) =>
       (isJoint ?? (of === undefined && !isFigure(finding))) ? '' : rootOf(cause, causeOf),
     )
@@ -119,11 +118,6 @@ function causeOfMost(
       if (alike.reduce((sum, { share }) => sum + share, 0) >= SHARE_MIN) return alike[0]?.cause
   }
   return undefined
-}
-
-/** This fault says only that a function has changed, so it links only findings without cases. */
-function isSuperseded({ fault }: Fault, cause: Finding, effect: Finding): boolean {
-  return fault === 'degraded' && cause.cases !== undefined && effect.cases !== undefined
 }
 
 /** These faults name only the queue of a workflow, whose steps can fail for unrelated reasons. */
@@ -181,8 +175,6 @@ function isTimely(cause: Finding, effect: Finding, { isJoint }: FindingPart): bo
   if (isFigure(effect)) return (since ?? 0) - (effect.since ?? since ?? 0) <= LEAD_SECONDS_MAX
   if (!isDegradation(effect) || acted !== undefined) return true
   if (since === undefined || effect.since === undefined) return true
-  // Nodes up to release 0.6.0 do not say when their open work began to pile up.
-  if (cause.code === 'work_stuck' && cause.cases === undefined) return true
   // Without a size, the fault of a node is tied to the work by nothing but the place and the time.
   const isUnmeasured = isJoint === true && explainsMs === undefined
   const leadSeconds = effect.since - Math.min(since, explainsCases?.since ?? since)

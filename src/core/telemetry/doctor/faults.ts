@@ -80,8 +80,6 @@ export const faults = {
   storageSlow: about('slow-storage'),
   /** The node cannot read or store messages, and so delivers none. */
   deliveriesStopped: about('deliveries'),
-  /** Only older releases need it, because their alerts do not name the queue. */
-  deadLetters: about('deaths'),
   cacheMissing: about('missing'),
   cacheEvicting: about('evicting'),
   linkBroken: between('link'),
@@ -118,9 +116,7 @@ export const faults = {
   // The subject of these faults is the name of a function.
   /** A rule knows why calls of the function fail. */
   callsFailing: about('calls'),
-  /** A detector has found that calls of the function got worse. Only older releases need it. */
-  callsDegraded: about('degraded'),
-  /** A detector has also found the caller, release or change behind that. */
+  /** A detector has found the caller, release or change behind its worse calls. */
   callsTraced: (state: 'failing' | 'slow', name: string) => about(`traced-${state}`)(name),
   deadlineTooShort: about('deadline'),
   /** The nodes that offer the function are behind a broken route. */
@@ -133,9 +129,7 @@ export const faults = {
   consumersFailing: ofQueue('consumers'),
   /** The worker without a node that serves the queue is not called, or is killed. */
   workerFailing: ofQueue('worker'),
-  /** A detector has found that they got worse or get more work. Only older releases need it. */
-  consumersDegraded: ofQueue('consumers-degraded'),
-  /** A detector has also found the child, release or change behind that. */
+  /** A detector has found the child, release or change behind its worse consumers. */
   handlerTraced: (state: 'failing' | 'slow', clusterId: string, queue: string) =>
     ofQueue(`handler-${state}`)(clusterId, queue),
   /** At least half of the deliveries fail, so that retries are most of the consumers' load. */
@@ -186,9 +180,8 @@ export const faults = {
   larger: ofWork('grown'),
   /** It starts more children than it used to. A run shares that with its deliveries. */
   repeated: ofWork('repeated'),
-  /** Something that the work calls has got worse. This is for nodes that send no children. */
-  nested: (state: 'slow' | 'failing', work: MeasuredWork) =>
-    about(`nested-${state}`)(labelOf(work)),
+  /** Something that the work calls fails. Failures without this fault are in the background. */
+  childFailing: (work: MeasuredWork) => about('nested-failing')(labelOf(work)),
   /** It is the first member of a circle of work. */
   feedsItself: ofWork('feeds-itself'),
   missed: ofWork('missed'),

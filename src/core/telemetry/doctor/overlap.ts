@@ -23,7 +23,7 @@ const HEALTHY_SECONDS = 60
  */
 export function overlapsBadWork(acted: readonly Period[], effect: Finding, part: number): boolean {
   const { cases = {}, delayMs = 0, seenAt = [] } = effect
-  // Nodes up to release 0.7.0 state only the delay.
+  // The degradation of a database or a resource states only its delay.
   const lost: LostTime = cases.lost ?? { ms: delayMs, addedMs: delayMs, share: cases.share }
   const periods = merged(acted)
   const since = effect.since ?? seenAt[0] ?? 0

@@ -81,20 +81,13 @@ export class CaseSamples {
   readonly #errors: ErrorForms
   readonly #nodeName: () => string
   readonly #kinds = new Map<WorkKind, Map<string, Map<number, Stratum>>>()
-  readonly #bytesMax: number
   #strataCount = 0
   #sweptMs = Number.NEGATIVE_INFINITY
   #randomState = 0x2f6e2b1
   /** What the latest successful {@link draws} has chosen. */
   #drawn: { readonly stratum: Stratum; readonly rankMs: number; readonly endMs: number } | undefined
 
-  constructor(
-    clock: Clock,
-    nodeName: () => string,
-    errors = REDACTED,
-    { boundsMemory = false } = {},
-  ) {
-    this.#bytesMax = boundsMemory ? CASES_BYTES_MAX : Number.POSITIVE_INFINITY
+  constructor(clock: Clock, nodeName: () => string, errors = REDACTED) {
     this.#clock = clock
     this.#errors = errors
     this.#nodeName = nodeName
@@ -199,7 +192,7 @@ export class CaseSamples {
   #trim(stratum: Stratum, nowMs: number): void {
     const { kept } = stratum
     const room = Math.min(CASES_PER_STRATUM_MAX, Math.floor(CASES_MAX / this.#strataCount))
-    let spareBytes = this.#bytesMax / this.#strataCount
+    let spareBytes = CASES_BYTES_MAX / this.#strataCount
     for (const { bytes } of kept) spareBytes -= bytes
     for (let last = kept.at(-1); last !== undefined; last = kept.at(-1)) {
       const fits = spareBytes >= 0 || kept.length === 1

@@ -103,11 +103,8 @@ export class TraceExamples {
   #secondEndsMs = Number.NEGATIVE_INFINITY
   #ordinaryCount = 0
 
-  constructor(clock: Clock, errors = REDACTED, { boundsMemory = false } = {}) {
-    this.#listed = new SizedList(
-      LISTED_MAX,
-      boundsMemory ? LISTED_BYTES_MAX : Number.POSITIVE_INFINITY,
-    )
+  constructor(clock: Clock, errors = REDACTED) {
+    this.#listed = new SizedList(LISTED_MAX, LISTED_BYTES_MAX)
     this.#clock = clock
     this.#errors = errors
     this.tap = new SpanTap(clock)

@@ -3,13 +3,7 @@
  * resources and changes. Detectors, history and Prometheus read it as a {@link WorkFeed}. The
  * monitoring routes and the doctor's rules read its {@link WorkTable.recent recent rows}.
  */
-import {
-  BoundedQueue,
-  type Cancel,
-  type DefaultFlags,
-  type Env,
-  type ErrorForms,
-} from '../../base/index.ts'
+import { BoundedQueue, type Cancel, type Env, type ErrorForms } from '../../base/index.ts'
 import {
   type ResourceReading,
   WORK_KINDS,
@@ -60,15 +54,15 @@ export class WorkTable implements WorkFeed {
   #cancelTimer: Cancel | undefined
   #hasServed = false
 
-  constructor(env: Env, nodeName: () => string, flags?: Pick<DefaultFlags, 'boundsMemory'>) {
+  constructor(env: Env, nodeName: () => string) {
     this.#env = env
     this.#nodeName = nodeName
     this.errors = errorFormsOf(env.log)
     for (const kind of [...WORK_KINDS, ...LOCAL_KINDS])
       this.#rows.set(kind, new KindRows(kind, this.errors))
     this.#statements = new KindRows('dependency', this.errors)
-    this.examples = new TraceExamples(env.clock, this.errors, flags)
-    this.cases = new CaseSamples(env.clock, nodeName, this.errors, flags)
+    this.examples = new TraceExamples(env.clock, this.errors)
+    this.cases = new CaseSamples(env.clock, nodeName, this.errors)
     this.waits = new WaitSources(env)
     this.origins = new WorkOrigins(nodeName)
     for (const kind of RECENT_KINDS)

@@ -97,7 +97,7 @@ export const callSpan = record({
   passed_over: optional(list(record({ node: text, why: text }))),
   /** The node that has refused the call or not passed it on, with its reason and setting. */
   refused_by: optional(record({ node: text, why: text })),
-  /** Why nothing is shown below: `older_release`, `no_reports`, `no_answer` or `not_kept`. */
+  /** Why nothing is shown below: `no_reports`, `no_answer` or `not_kept`. */
   end_of_view: optional(text),
   /** The frames of the error. This and the next three members are only for operators. */
   stack: optional(list(text)),

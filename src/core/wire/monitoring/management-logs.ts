@@ -41,7 +41,7 @@ export type LoggingNode = ReadOnly<typeof loggingNode>
 const missingLog = record({
   node_id: text,
   name: text,
-  reason: oneOf(['down', 'no_answer', 'older_release', 'no_reports', 'other_cluster', 'forbidden']),
+  reason: oneOf(['down', 'no_answer', 'no_reports', 'other_cluster', 'forbidden']),
 })
 export type MissingLog = ReadOnly<typeof missingLog>
 

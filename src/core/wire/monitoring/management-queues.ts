@@ -48,8 +48,8 @@ export const queueRow = record({
   verdict: oneOf(QUEUE_VERDICTS),
   /** The verdict in words, such as `empty in 50 s`. */
   summary: text,
-  /** Whether an operator has paused the queue. Nodes of older versions omit this. */
-  paused: optional(flag),
+  /** Whether an operator has paused the queue. */
+  paused: flag,
   since: nullable(time),
   waiting: count,
   waiting_max: count,
@@ -85,7 +85,7 @@ export const queueDetail = record({
       last_at: nullable(time),
       /**
        * The consumer's application, process id and host, as in `mailer 4711 on host-3`, or null if
-       * it did not report them. Nodes of older releases omit this member and the following ones.
+       * it did not report them.
        */
       program: optional(nullable(text)),
       /**

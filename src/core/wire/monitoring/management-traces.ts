@@ -65,7 +65,7 @@ export const missingEvidence = record({
   /** `traces`, `details` (stacks, calling lines and attributes) or `lines` of the log. */
   what: text,
   /**
-   * `dropped`, `down`, `unknown`, `no_answer`, `older_release`, `no_reports`, `other_cluster` or
+   * `dropped`, `down`, `unknown`, `no_answer`, `no_reports`, `other_cluster` or
    * `forbidden`. Stored evidence adds `unsaved`, `not_stored` and `no_storage`. Later releases may
    * add others.
    */

@@ -160,9 +160,8 @@ export const nodeDetail = record({
   answers: flag,
   /**
    * Whether the node has announced that it measures its work, so that `/work` has numbers for it.
-   * Queried nodes of older versions omit this.
    */
-  measures_work: optional(flag),
+  measures_work: flag,
   capabilities: list(text),
   resources: list(text),
   tags: list(text),
@@ -546,10 +545,7 @@ export const whoami = record({
   pages: optional(list(record({ name: text, url: text }))),
   /** Whether this node accepts actions that change nodes, as set by `mgmt_enabled`. */
   changes_enabled: flag,
-  /**
-   * Whether the node has a token with which a user can sign in to get more permissions. Nodes of
-   * other versions omit this.
-   */
-  can_sign_in: optional(flag),
+  /** Whether the node has a token with which a user can sign in to get more permissions. */
+  can_sign_in: flag,
 })
 export type Whoami = ReadOnly<typeof whoami>

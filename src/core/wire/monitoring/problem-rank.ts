@@ -80,7 +80,7 @@ function isBareStall({ code, consequences = [] }: Ranked): boolean {
   return (code === 'cpu_starved' || code === 'event_loop_stalled') && consequences.every(isFigure)
 }
 
-/** A growing resource has done no harm yet, and earlier releases state none. */
+/** Some findings state no harm, such as that of a growing resource. */
 function assumedHarmOf(one: Ranked): number {
   if ([one, ...(one.consequences ?? [])].some(({ code }) => OUTAGE_CODES.has(code))) return 10
   return (one.work?.delay_ms ?? NOTICEABLE_MS) < NOTICEABLE_MS ? 0.1 : 1

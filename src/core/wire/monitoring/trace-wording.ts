@@ -25,7 +25,6 @@ const REASONS: Readonly<Record<string, string>> = {
   down: 'down or unreachable',
   unknown: 'no running node has that name',
   no_answer: 'no answer in time',
-  older_release: 'an older release',
   no_reports: 'a Python node, or one without monitoring',
   other_cluster: 'another cluster; ask one of its nodes',
   not_stored: 'attributes end with their process',
@@ -33,7 +32,6 @@ const REASONS: Readonly<Record<string, string>> = {
 const NEEDS_READER = 'pass a token of at least 32 characters that is valid there'
 const NEEDS_OPERATOR = "pass an operator's token of at least 32 characters that is valid there"
 const ENDS: Readonly<Record<string, string>> = {
-  older_release: 'The view ends here, because that node runs an older release.',
   no_reports: 'The view ends here, because that is a Python node, or one without monitoring.',
   no_answer: 'The view ends here, because that node did not answer.',
   not_kept: 'That node has not kept its part of the trace.',

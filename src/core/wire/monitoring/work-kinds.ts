@@ -1,7 +1,7 @@
 /** The kinds of work that nodes measure. The dashboard imports this file, so it imports nothing. */
 
-/** The kinds that release 0.4.0 knows. */
-const ORIGINAL_KINDS = [
+/** The kinds that the paths under `/work` show without `all=true` or `routes=true`. */
+const BASIC_KINDS = [
   'call',
   'message',
   'publication',
@@ -13,7 +13,7 @@ const ORIGINAL_KINDS = [
 ] as const
 
 export const WORK_KINDS = [
-  ...ORIGINAL_KINDS,
+  ...BASIC_KINDS,
   'run',
   'dependency',
   'admission',
@@ -102,21 +102,12 @@ export const DUPLICATE_SEND = 'duplicate'
 /** The name of the only subject of the kind `database`. */
 export const OWN_DATABASE = 'PostgreSQL'
 
-/**
- * Returns whether release 0.4.0 knows this kind and operation. Its nodes refuse a message with any
- * other, and programs that read its routes may not expect one, so the others are sent only on
- * request.
- */
-export function isOriginalWork(kind: string, operation: string | undefined): boolean {
-  return operation !== OPEN_WORK && ORIGINAL_KINDS.some((known) => known === kind)
+/** Returns whether the paths under `/work` show this kind and operation without `all=true`. */
+export function isBasicWork(kind: string, operation: string | undefined): boolean {
+  return operation !== OPEN_WORK && BASIC_KINDS.some((known) => known === kind)
 }
 
-/** Returns whether release 0.5.0 lacks this kind. It is as strict about kinds as 0.4.0. */
-export function isRoute({ kind }: { readonly kind?: string | undefined }): boolean {
-  return kind === 'route'
-}
-
-/** Returns whether release 0.5.0 would take this row of a pool for the requests to its server. */
+/** Returns whether a row is about a server's connection pool, and not about the requests to it. */
 export function isOfPool(kind: string, operation: string | undefined): boolean {
   return kind === 'dependency' && (operation === 'acquire' || operation === 'hold')
 }

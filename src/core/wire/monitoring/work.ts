@@ -87,7 +87,7 @@ export interface WorkCell {
   readonly failures?: number
   /** The failures of a dependency after which the work that had asked for it has succeeded. */
   readonly tolerated?: number
-  /** The answers that were no failures, as far as their kind is known. Release 0.6.0 has none. */
+  /** The answers that were no failures, as far as their kind is known. */
   readonly answers?: AnswerCounts
   /** The most frequent failures, by a fingerprint that leaves out ids and numbers. */
   readonly errors?: Readonly<Record<string, ErrorCount>>
@@ -191,7 +191,7 @@ export interface WorkSpan {
   readonly forwarded?: { readonly node_id: string; readonly id: string } | undefined
 }
 
-/** A span with all that its node knows about it. Releases before 0.8 read only a `WorkSpan`. */
+/** A span with all that its node knows about it. */
 export interface KeptSpan extends WorkSpan {
   /** The key of its trace, which `traceIdOf` converts into the id. */
   readonly trace: string

@@ -13,7 +13,6 @@ import {
 } from '../../../core/telemetry/index.ts'
 import { jobWaitReason, workflowQueue } from '../../../core/wire/index.ts'
 import { isActive, type OpenWait } from '../front/counts/open-work.ts'
-import { causeInWords } from '../front/jobs/older-waits.ts'
 import { lackIn } from '../front/jobs/run-waits.ts'
 
 const { listOf, number, optional, record, text, time } = factsOf
@@ -22,8 +21,8 @@ const blocked = record({
   workflow: text,
   /** What the runs wait for, as in their `reason` label. */
   reason: text,
-  /** The change or the queue that is lacking. Nodes up to release 0.7.0 state only the reason. */
-  lack: optional(record({ kind: text, name: text })),
+  /** The change or the queue that is lacking. */
+  lack: record({ kind: text, name: text }),
   count: number,
   since: time,
   /** The run that has waited longest. */
@@ -91,10 +90,9 @@ function ruleFor(
     code,
     find: (exam: Examination<BlockedRunFacts>) =>
       exam.nodes.flatMap((by) =>
-        (by.blocked_runs ?? []).flatMap((runs) => {
-          const lack = runs.lack ?? lackIn(causeInWords(runs.reason))
-          return lack?.kind === kind ? [{ ...runs, by, name: lack.name }] : []
-        }),
+        (by.blocked_runs ?? []).flatMap((runs) =>
+          runs.lack.kind === kind ? { ...runs, by, name: runs.lack.name } : [],
+        ),
       ),
     severity: 'warning',
     node: ({ by }) => by.node_id,

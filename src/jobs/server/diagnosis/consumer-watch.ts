@@ -142,9 +142,6 @@ export class ConsumerWatch {
             })),
       full_in_seconds: known && fullInSeconds(known.waiting, queue.config.max_size),
       failing,
-      stalled: failing
-        ? { deliveries: failing.messages, seconds: failing.seconds }
-        : blocked && { deliveries: 0, seconds: blocked.seconds },
       blocked,
     }
   }

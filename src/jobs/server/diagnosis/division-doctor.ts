@@ -30,8 +30,7 @@ const dividedQueue = record({
   /** The nodes that each have such a queue, including the reporting node. */
   nodes: listOf(text),
   /**
-   * The subset of `nodes` that run an older release or another implementation, so that their queues
-   * cannot be merged.
+   * The subset of `nodes` that are Python nodes, whose queues cannot be merged.
    */
   foreign: listOf(text),
   /** The time since a node noticed the division. */
@@ -119,7 +118,7 @@ export const divisionRules = [
     remedy: ({ foreign }) =>
       foreign.length === 0
         ? 'Merge them into one queue, which keeps all messages.'
-        : `Merge them into one queue, which keeps all messages. First update ${foreign.join(', ')}: queues of that release cannot be merged, or consume their messages there and delete them.`,
+        : `Merge them into one queue, which keeps all messages. The queues of Python nodes cannot be merged, so first consume the messages on ${foreign.join(', ')}, and delete the queue there.`,
     causes: ({ cluster, name }) => [faults.queueDivided(cluster, name)],
     explainsCases: UNSERVED_CASES,
     command: ({ foreign, name, nodes }) =>

@@ -33,7 +33,7 @@ import {
 } from './faults.ts'
 
 export interface QueueListFacts {
-  /** Absent in the reports of nodes that run an older release. */
+  /** Absent if the node has no queues. */
   readonly queues?: readonly QueueFacts[]
 }
 
@@ -133,12 +133,8 @@ function consumersOf({ cluster, queue }: Case): Fault[] {
 }
 
 /** Dead letters also explain a node's error rate, which includes them. */
-function causesOfDeaths({ cluster, nodes, queue }: Case): Fault[] {
-  return [
-    faults.consumersFailing(cluster, queue.name),
-    faults.deadLettersIn(cluster, queue.name),
-    ...nodes.map(faults.deadLetters),
-  ]
+function causesOfDeaths({ cluster, queue }: Case): Fault[] {
+  return [faults.consumersFailing(cluster, queue.name), faults.deadLettersIn(cluster, queue.name)]
 }
 
 /** Says what more than half of the recent dead letters have in common. */

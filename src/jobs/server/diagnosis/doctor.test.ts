@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { Examination } from '../../../core/telemetry/index.ts'
 import { faults } from '../../../core/telemetry/index.ts'
-import { WAIT_FOR_STEP } from '../../../core/wire/index.ts'
 import type { QueueFacts } from '../front/counts/fact-types.ts'
 import { type QueueNodeFacts, queueDoctor } from './doctor.ts'
 
@@ -92,14 +91,6 @@ const CASES: Readonly<
       unattended_seconds: 5,
       lost_consumers: [{ consumer: 'billing', node: 'b', last_at: 1 }],
     },
-    finds: [],
-  },
-  'a queue whose consumers acknowledge nothing': {
-    queue: { consumers: 1, dead_letters: 0, stalled: { deliveries: 4, seconds: 65 } },
-    finds: ['critical queue_unacknowledged a orders'],
-  },
-  'a queue with one message that fails again and again': {
-    queue: { consumers: 1, dead_letters: 0, stalled: { deliveries: 2, seconds: 65 } },
     finds: [],
   },
   'a queue whose consumer hangs': {
@@ -204,8 +195,21 @@ describe('the doctor on queues', () => {
   })
 
   it.each([{ finds: ['warning slot_held publish'] }])('judges a line for a slot', ({ finds }) => {
-    const holder = { holder: 'site-1', holders: 1, reason: "signal 'approval'" }
-    const line = { workflow: 'publish', key: 'acme', count: 30, since: 0, other_keys: 0, ...holder }
+    const holder = {
+      holder: 'site-1',
+      holders: 1,
+      reason: "signal 'approval'",
+      wait_kind: 'stored',
+    }
+    const line = {
+      workflow: 'publish',
+      key: 'acme',
+      head: 'site-2',
+      count: 30,
+      since: 0,
+      other_keys: 0,
+      ...holder,
+    }
     const found = queueDoctor.examine(
       examination([{ node_id: 'a', cluster_id: 'c', wall_clock: 90, stuck_lines: [line] }]),
     )
@@ -222,13 +226,17 @@ describe('the doctor on queues', () => {
     [{ wait_kind: 'worker', reason: 'any words' }, true],
     [{ wait_kind: 'stored', reason: "signal 'approval'" }, false],
     [{ wait_kind: 'dependency', reason: 'limit service' }, false],
-    // Releases up to 0.7.0 send only the words.
-    [{ reason: "limit 'mail'" }, true],
-    [{ reason: `a worker or ${WAIT_FOR_STEP}` }, true],
-    [{ reason: "signal 'approval'" }, false],
   ])('decides whether failing workers explain a slot whose holder has %o', (wait, isExplained) => {
     const holder = { holder: 'site-1', holders: 1, ...wait }
-    const line = { workflow: 'publish', key: 'acme', count: 30, since: 0, other_keys: 0, ...holder }
+    const line = {
+      workflow: 'publish',
+      key: 'acme',
+      head: 'site-2',
+      count: 30,
+      since: 0,
+      other_keys: 0,
+      ...holder,
+    }
     const [found] = queueDoctor.examine(
       examination([{ node_id: 'a', cluster_id: 'c', wall_clock: 90, stuck_lines: [line] }]),
     )

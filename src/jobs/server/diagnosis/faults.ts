@@ -135,8 +135,8 @@ function unattendedFault(queue: QueueFacts): QueueFault | undefined {
   // Messages may intentionally wait for a consumer that runs once a day, but dead letters are never
   // intended.
   if (dead > 0) return { ...fault, severity: 'warning', summary: 'no consumer is left' }
-  // A node of an older release reports no grace period.
-  const grace = queue.grace_seconds ?? (delivered === 0 ? START_SECONDS : DAILY_SECONDS)
+  // The node states a grace period as soon as it counts the time without a consumer.
+  const { grace_seconds: grace = Number.POSITIVE_INFINITY } = queue
   if (interval === undefined && seconds < grace) return undefined
   const summary =
     delivered === 0 ? 'no consumer has taken a message yet' : 'its consumers have not come back'
@@ -159,25 +159,21 @@ function failingFault(queue: QueueFacts): QueueFault | undefined {
   return { code: 'queue_failing', severity: 'critical', seconds, summary }
 }
 
-function hangingFault({ blocked, stalled, waiting }: QueueFacts): QueueFault | undefined {
-  const fault = { code: 'queue_unacknowledged', severity: 'critical' } as const
-  if (blocked !== undefined) {
-    const { allowed_seconds: allowed, consumers, seconds } = blocked
-    const [first] = consumers
-    const heldSeconds = Math.min(seconds, first?.seconds ?? seconds)
-    if (heldSeconds < Math.max(HANGING_SECONDS, allowed)) return undefined
-    const who =
-      consumers.length === 1 && first !== undefined ? consumerName(first) : 'its consumers'
-    const verbs =
-      consumers.length === 1 ? 'has messages and acknowledges' : 'have messages and acknowledge'
-    return { ...fault, seconds: first?.seconds ?? seconds, summary: `${who} ${verbs} none` }
+function hangingFault({ blocked }: QueueFacts): QueueFault | undefined {
+  if (blocked === undefined) return undefined
+  const { allowed_seconds: allowed, consumers, seconds } = blocked
+  const [first] = consumers
+  const heldSeconds = Math.min(seconds, first?.seconds ?? seconds)
+  if (heldSeconds < Math.max(HANGING_SECONDS, allowed)) return undefined
+  const who = consumers.length === 1 && first !== undefined ? consumerName(first) : 'its consumers'
+  const verbs =
+    consumers.length === 1 ? 'has messages and acknowledges' : 'have messages and acknowledge'
+  return {
+    code: 'queue_unacknowledged',
+    severity: 'critical',
+    seconds: first?.seconds ?? seconds,
+    summary: `${who} ${verbs} none`,
   }
-  // A node of an older release reports only `stalled`, which does not say which consumers hold the
-  // messages.
-  if (stalled === undefined || waiting === 0 || stalled.deliveries < FAILING_MESSAGES)
-    return undefined
-  if (stalled.seconds < HANGING_SECONDS) return undefined
-  return { ...fault, seconds: stalled.seconds, summary: 'its consumers acknowledge nothing' }
 }
 
 function fullFault({ paused }: QueueFacts): QueueFault {

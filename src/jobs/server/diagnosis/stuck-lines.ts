@@ -19,7 +19,6 @@ import {
   waitIds,
 } from '../../../core/telemetry/index.ts'
 import { WAIT_FOR_STEP, workflowQueue } from '../../../core/wire/index.ts'
-import { causeInWords } from '../front/jobs/older-waits.ts'
 import type { WaitingLine } from '../front/jobs/slot-store.ts'
 import type { Queue } from '../front/queue.ts'
 
@@ -31,17 +30,17 @@ const stuckLine = record({
   count: number,
   /** When the first of the waiting runs began to wait. */
   since: time,
-  /** The id of that run. Release 0.6.0 does not send it. */
-  head: optional(text),
+  /** The id of that run. */
+  head: text,
   /**
-   * The first run that has a slot, what it waits for, and the number of such runs. Release 0.6.0
-   * requires them, and they stand in for a chain that is missing or has found no cause.
+   * The first run that has a slot, what it waits for, and the number of such runs. They
+   * stand in for a chain that is missing or has found no cause.
    */
   holder: text,
   reason: text,
   holders: number,
-  /** The kind of that run's wait, or `worker`. Releases up to 0.7.0 do not send it. */
-  wait_kind: optional(text),
+  /** The kind of that run's wait, or `worker`. */
+  wait_kind: text,
   /** The other keys of the workflow whose lines are stuck too. */
   other_keys: number,
 })
@@ -162,9 +161,7 @@ const IN_QUEUE = ['consumer', 'turn']
 const ON_WORKER = { kind: 'worker', text: `a worker or ${WAIT_FOR_STEP}` }
 
 /** Whether the holder's wait ends only if the workers of its workflow make progress. */
-function dependsOnWorkers({ reason, wait_kind }: StuckLine): boolean {
-  if (wait_kind === undefined)
-    return reason === ON_WORKER.text || causeInWords(reason).kind === 'limit'
+function dependsOnWorkers({ wait_kind }: StuckLine): boolean {
   return wait_kind === ON_WORKER.kind || wait_kind === 'limit'
 }
 
@@ -190,7 +187,7 @@ export const slotHeld = rule({
   remedy: (line) =>
     `Give that run what it waits for, or end it with ${commandFor('cancel', line)}. If such waits are normal, give them a timeoutMs, or raise maxOpenPerKey.`,
   command: (line) => commandFor('show', line),
-  stuck: ({ head, workflow }) => (head ? { kind: 'run', name: workflow, id: head } : undefined),
+  stuck: ({ head, workflow }) => ({ kind: 'run', name: workflow, id: head }),
   // Each waiting run loses one second in each second.
   work: ({ count, workflow }) => ({ kind: 'run', name: workflow, harm: count }),
   effects: (line) => [

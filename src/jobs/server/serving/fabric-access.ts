@@ -5,7 +5,7 @@
 
 import type { SystemHost } from '../../../cluster/contract/index.ts'
 import type { Call } from '../../../core/rpc/index.ts'
-import { commands, JUDGES_ROUTES_LABEL, nearestName } from '../../../core/telemetry/index.ts'
+import { commands, nearestName } from '../../../core/telemetry/index.ts'
 import {
   answeredError,
   MISSING_FUNCTION_TEXT,
@@ -449,9 +449,7 @@ export class FabricAccess extends QueueAccess {
   /** The argument `frame` of `queue_nack` came with the release that judges routes. */
   #takesFrames(node: string): boolean {
     const reports = this.joined?.fabric.catalog.functionsNamed(REPORT_FUNCTION) ?? []
-    return reports.some(
-      ({ node_id, tags }) => node_id === node && tags.includes(JUDGES_ROUTES_LABEL),
-    )
+    return reports.some(({ node_id, tags }) => node_id === node && tags.includes('judge-3'))
   }
 
   #unreachable(

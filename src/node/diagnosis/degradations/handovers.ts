@@ -4,7 +4,7 @@
  */
 
 import { heldBytes } from '../../../core/base/index.ts'
-import { isOriginalWork, isRoute, type WorkSubject } from '../../../core/wire/index.ts'
+import type { WorkSubject } from '../../../core/wire/index.ts'
 import type { SavedWatch } from '../../../observe/diagnosis/index.ts'
 import { seriesKey, type WorkJudge } from '../../../observe/diagnosis/index.ts'
 import type { Judges } from './judges.ts'
@@ -28,11 +28,9 @@ export class Handovers {
    * Another node judges these subjects, and the copies let their baselines outlive that node.
    */
   readonly #copies = new Map<string, SavedWatch>()
-  readonly #bytesMax: number
   #bytes = 0
 
-  constructor(nodeId: string, judge: WorkJudge, { boundsMemory = false } = {}) {
-    this.#bytesMax = boundsMemory ? COPIES_BYTES_MAX : Number.POSITIVE_INFINITY
+  constructor(nodeId: string, judge: WorkJudge) {
     this.#nodeId = nodeId
     this.#judge = judge
   }
@@ -54,7 +52,7 @@ export class Handovers {
       this.#drop(key)
       this.#judge.adopt(saved, now)
     }
-    this.#trim(this.#bytesMax)
+    this.#trim(COPIES_BYTES_MAX)
   }
 
   /**
@@ -95,7 +93,7 @@ export class Handovers {
     this.#drop(key)
     this.#copies.set(key, saved)
     this.#bytes += heldBytes(saved)
-    this.#trim(this.#bytesMax + TRANSIT_BYTES_MAX)
+    this.#trim(COPIES_BYTES_MAX + TRANSIT_BYTES_MAX)
   }
 
   #trim(bytesMax: number): void {
@@ -126,19 +124,14 @@ export class Handovers {
 
   #packed(watches: readonly SavedWatch[], now: number): BaselineHandover[] {
     const parts: SavedWatch[][] = []
-    // An older release refuses a handover with a kind that it does not know, so those travel apart.
-    const ageOf = ({ series }: SavedWatch) =>
-      Number(!isOriginalWork(series.kind, series.operation)) + Number(isRoute(series))
-    for (const alike of [0, 1, 2].map((age) => watches.filter((one) => ageOf(one) === age))) {
-      let characters = Number.POSITIVE_INFINITY
-      for (const saved of alike) {
-        if (characters > HANDOVER_CHARACTERS_MAX) {
-          parts.push([])
-          characters = 0
-        }
-        parts.at(-1)?.push(saved)
-        characters += JSON.stringify(saved).length
+    let characters = Number.POSITIVE_INFINITY
+    for (const saved of watches) {
+      if (characters > HANDOVER_CHARACTERS_MAX) {
+        parts.push([])
+        characters = 0
       }
+      parts.at(-1)?.push(saved)
+      characters += JSON.stringify(saved).length
     }
     return parts.map((part, index) => ({
       sent_at: now,

@@ -5,7 +5,7 @@
  * subjects move when a node comes or goes.
  */
 import { hash64, mixed32 } from '../../../core/base/index.ts'
-import { isRoute, type WorkSubject } from '../../../core/wire/index.ts'
+import type { WorkSubject } from '../../../core/wire/index.ts'
 
 const JUDGES_MAX = 8
 
@@ -19,17 +19,14 @@ export class Judges {
   readonly digest: number
   readonly ids: readonly string[]
   readonly #judges: readonly Judge[]
-  /** These are the same, unless some nodes are too old to know routes. */
-  readonly #ofRoutes: readonly Judge[]
 
   /** @param candidates The ids of the cluster's reachable nodes that are able to judge. */
-  constructor(candidates: readonly string[], knowsRoutes = (_id: string) => true) {
-    const ranked = candidates
+  constructor(candidates: readonly string[]) {
+    this.#judges = candidates
       .map((id) => ({ id, hash: hash64(id)[0] }))
       .sort((a, b) => b.hash - a.hash || (a.id < b.id ? -1 : 1))
-    this.#judges = ranked.slice(0, JUDGES_MAX)
-    this.#ofRoutes = ranked.filter(({ id }) => knowsRoutes(id)).slice(0, JUDGES_MAX)
-    this.ids = [...new Set([...this.#judges, ...this.#ofRoutes])].map(({ id }) => id)
+      .slice(0, JUDGES_MAX)
+    this.ids = this.#judges.map(({ id }) => id)
     this.digest = this.#judges.reduce((digest, { hash }) => mixed32(digest ^ hash), 0)
   }
 
@@ -41,17 +38,11 @@ export class Judges {
     return this.ids.includes(nodeId)
   }
 
-  /** Returns whether every subject has the same owner in both. */
-  equals(other: Judges | undefined): boolean {
-    const routesOf = (judges: Judges) => judges.#ofRoutes.map(({ id }) => id).join()
-    return this.digest === other?.digest && routesOf(this) === routesOf(other)
-  }
-
   /** Returns the subject's owner, followed by the nodes that would succeed it. */
   of({ kind, name }: WorkSubject): string[] {
     // Every busy node reports its resources, so they share one owner and need only one batch.
     const [own] = hash64(kind === 'resource' ? kind : `${kind}:${name}`)
-    return (isRoute({ kind }) ? this.#ofRoutes : this.#judges)
+    return this.#judges
       .map(({ hash, id }) => ({ id, weight: mixed32(own ^ hash) }))
       .sort((a, b) => b.weight - a.weight)
       .map(({ id }) => id)

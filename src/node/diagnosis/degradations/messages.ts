@@ -12,15 +12,14 @@ import { type Entry, NOTHING } from '../../../observe/diagnosis/index.ts'
 /** One node's rows of one interval, for the subjects that the receiver owns. */
 export interface RowBatch {
   readonly node_name: string
-  /** Release 0.4.0 does not send it. */
-  readonly node_id?: string
+  readonly node_id: string
   /** The sender's clock, in Unix seconds. */
   readonly sent_at: number
   /** The digest of the judges that the sender has chosen. */
   readonly judges: number
   /** Empty if the sender's work has ended. It then sends nothing until there is more. */
   readonly rows: readonly WorkRow[]
-  /** What the children of those subjects have done there. Release 0.5.0 does not send it. */
+  /** What the children of those subjects have done there. Absent if there are none. */
   readonly children?: readonly Entry[]
   readonly changes: readonly WorkChange[]
 }
@@ -116,7 +115,7 @@ const ledger = record<SavedLedger>({
 
 const batch = record<RowBatch>({
   node_name: text,
-  node_id: optional(text),
+  node_id: text,
   sent_at: time,
   judges: number,
   rows: listOf(record({ kind, name: text, labels, cell })),

@@ -3,30 +3,16 @@
  * spread over many nodes, so each node sends its rows to the owner of their subject. The owner sees
  * the subject as a whole and by node, and its findings join that node's other findings.
  */
-import {
-  type Cancel,
-  defaultFlagsOf,
-  postgresServers,
-  withTimeLimit,
-} from '../../../core/base/index.ts'
+import { type Cancel, postgresServers, withTimeLimit } from '../../../core/base/index.ts'
 import type { StateStorage } from '../../../core/storage/index.ts'
 import {
   type Finding,
   JUDGE_LABEL,
-  JUDGES_ALL_KINDS_LABEL,
-  JUDGES_ROUTES_LABEL,
   nodeName,
   reportIn,
   WORK_INTERVAL_SECONDS,
 } from '../../../core/telemetry/index.ts'
-import {
-  isOfPool,
-  isOriginalWork,
-  isRoute,
-  REPORT_FUNCTION,
-  type WorkInterval,
-  type WorkRow,
-} from '../../../core/wire/index.ts'
+import { REPORT_FUNCTION, type WorkInterval } from '../../../core/wire/index.ts'
 import type { Degradation } from '../../../observe/diagnosis/index.ts'
 import {
   childEntries,
@@ -113,9 +99,8 @@ export class NodeDegradations {
     this.#running = running
     const { callNode } = remote
     this.#asking = createAsking({ ...host.env, clusterId, catalog: fabric.catalog, callNode })
-    const flags = defaultFlagsOf(host.settings.defaults)
-    this.#judge = new WorkJudge(clock.wall(), flags)
-    this.#handovers = new Handovers(nodeId, this.#judge, flags)
+    this.#judge = new WorkJudge(clock.wall())
+    this.#handovers = new Handovers(nodeId, this.#judge)
     this.answers = {
       workSummary: (batch, cluster) =>
         cluster === clusterId && isRowBatch(batch) && this.#receive(batch),
@@ -169,7 +154,7 @@ export class NodeDegradations {
     this.stop()
     if (!wasRunning || (this.#judge.isIdle && this.#handovers.isEmpty)) return undefined
     const now = clock.wall()
-    const successors = this.#judgesAmong(this.#candidates().filter((id) => id !== nodeId))
+    const successors = new Judges(this.#candidates().filter((id) => id !== nodeId))
     const sent = this.#send(this.#handovers.release(successors, now))
     const peers = [...new Set([...this.#nodeIds().keys(), ...this.#formerPeers])]
       .filter((name) => name !== this.#name)
@@ -210,7 +195,7 @@ export class NodeDegradations {
       ...childEntries(interval.rows),
       ...this.#judge.entriesForSteps(now),
     ])) {
-      const batch = { ...from, ...contents, rows: this.#understoodBy(owner, contents.rows) }
+      const batch = { ...from, ...contents }
       if (owner === nodeId) this.#receive(batch)
       else
         void this.#asking.ask(owner, 'workSummary', batch).then((isTaken) => {
@@ -219,33 +204,6 @@ export class NodeDegradations {
     }
     this.#cancelJudging?.()
     this.#cancelJudging = timers.after(COLLECT_MS, () => this.#judgeInterval(interval, judges))
-  }
-
-  /** A node of an older release would refuse the whole batch because of one kind that is new. */
-  #understoodBy(owner: string, rows: readonly WorkRow[]): readonly WorkRow[] {
-    if (this.#lacking(JUDGES_ALL_KINDS_LABEL).has(owner))
-      return rows.filter((row) => isOriginalWork(row.kind, row.labels.operation))
-    return this.#lacking(JUDGES_ROUTES_LABEL).has(owner)
-      ? rows.filter((row) => !isRoute(row) && !isOfPool(row.kind, row.labels.operation))
-      : rows
-  }
-
-  #judgesAmong(candidates: readonly string[]): Judges {
-    const older = this.#lacking(JUDGES_ROUTES_LABEL)
-    return new Judges(candidates, (id) => !older.has(id))
-  }
-
-  #olderJudges(): Set<string> {
-    const older = this.#lacking(JUDGES_ROUTES_LABEL)
-    return new Set(this.#candidates().filter((id) => older.has(id)))
-  }
-
-  /** Returns the ids of the nodes whose release lacks what a label stands for. */
-  #lacking(label: string): Set<string> {
-    const reports = this.#running.fabric.catalog.functionsNamed(REPORT_FUNCTION)
-    return new Set(
-      reports.filter(({ tags }) => !tags.includes(label)).map(({ node_id }) => node_id),
-    )
   }
 
   #receive(batch: RowBatch): boolean {
@@ -287,7 +245,6 @@ export class NodeDegradations {
       clusterId: host.settings.clusterId,
       nodeId,
       databaseServers: postgresServers(host.settings.persistenceConfig?.postgresUrl),
-      ...(found.length > 0 && { nodesWithoutChildren: this.#olderJudges() }),
       productAt,
       nodeIdOf,
       subscribedPatterns: () => this.#subscribedPatterns(),
@@ -312,13 +269,13 @@ export class NodeDegradations {
 
   #chooseJudges(now: number): Judges {
     const candidates = this.#candidates()
-    const judges = this.#judgesAmong(candidates)
+    const judges = new Judges(candidates)
     const epochs = candidates
       .filter((id) => judges.has(id))
       .map((id) => this.#running.fabric.catalog.reportOf(id)?.epoch)
       .sort()
       .join()
-    const isSame = judges.equals(this.#judges)
+    const isSame = judges.digest === this.#judges?.digest
     // A judge that restarted quickly has kept its place, but needs its baselines back.
     if (isSame && epochs === this.#epochs) return this.#judges as Judges
     // The first choice of a new cluster moves nothing, so there is nothing to settle.

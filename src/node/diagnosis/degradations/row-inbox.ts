@@ -14,7 +14,7 @@ export class RowInbox {
   #batches: RowBatch[] = []
   #rows = 0
   /** The names of the nodes whose latest batch had rows, with the intervals since then. */
-  readonly #expected = new Map<string, { readonly id: string | undefined; missed: number }>()
+  readonly #expected = new Map<string, { readonly id: string; missed: number }>()
 
   get isEmpty(): boolean {
     return this.#batches.length === 0
@@ -40,7 +40,7 @@ export class RowInbox {
     this.#batches = []
     this.#rows = 0
     for (const [name, sender] of this.#expected) {
-      const patience = sender.id !== undefined && hasLeft(sender.id) ? 1 : MISSED_INTERVALS_MAX
+      const patience = hasLeft(sender.id) ? 1 : MISSED_INTERVALS_MAX
       if (++sender.missed > patience) this.#expected.delete(name)
     }
     for (const { judges, node_id: id, node_name: name, rows } of batches) {

@@ -1,7 +1,7 @@
 /**
  * Lets a node collect the cases of other nodes without a request of its own. Every node polls the
  * nodes that have findings. The answer to a poll names the cases that are wanted, and the next poll
- * brings them. An earlier release neither wants nor brings any.
+ * brings them.
  *
  * What travels is opaque here, and is checked by its receiver.
  */

@@ -302,10 +302,9 @@ export function readProblemsAnswer(value: unknown, now: number): HeardProblems |
           command: isKnownCommand(one.command) ? one.command : '',
           subjects: one.subjects.filter(({ kind }) => SUBJECT_KINDS.has(kind)).slice(0, LINES_MAX),
           evidence: one.evidence.slice(0, LINES_MAX),
-          causes: isStallWithoutTimes(one) ? [] : (one.causes?.slice(0, NAMES_MAX) ?? []),
+          causes: one.causes?.slice(0, NAMES_MAX) ?? [],
           effects: one.effects?.slice(0, NAMES_MAX) ?? [],
           ...(one.parts && { parts: one.parts.slice(0, NAMES_MAX) }),
-          ...(isStallWithoutTimes(one) && one.code === 'cpu_starved' && { minor: true }),
           ...(one.acted && {
             acted: one.acted
               .slice(-NAMES_MAX)
@@ -339,18 +338,4 @@ function heardChain(chain: WaitChain, ahead: number): WaitChain {
 /** @param ahead How many seconds the clock that produced the times is ahead of this node's. */
 function atOwnTime({ at, until, ...said }: Acknowledgement, ahead: number): Acknowledgement {
   return { ...said, at: at - ahead, ...(until !== undefined && { until: until - ahead }) }
-}
-
-/**
- * Detects stall findings from version 0.2.0. Such nodes do not report when they stalled, name the
- * stall as the cause of every other fault, and report a busy host from the first second.
- */
-function isStallWithoutTimes({ acted, causes = [], code }: Finding): boolean {
-  return (
-    acted === undefined &&
-    (code === 'event_loop_stalled' || code === 'cpu_starved') &&
-    // A node that is frozen right now is a different case, because other nodes report that about
-    // it.
-    !causes.some(({ fault }) => fault === 'frozen')
-  )
 }

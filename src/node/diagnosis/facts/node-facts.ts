@@ -132,7 +132,7 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
     },
     keys: keyFacts(fabric),
     refusals: [
-      ...refusals.list(undefined, { ofAllKinds: true }),
+      ...refusals.list(),
       ...host.errorAnswers.timeouts(host.declarations.builtins.isBuiltin),
     ]
       .sort((a, b) => b.last_at - a.last_at)

@@ -7,7 +7,6 @@ import {
   isCauseUnknown,
   isHopLost,
   isKeptOut,
-  particularsOf,
   RECENT_SECONDS,
   type Refusal,
   type RouteBreak,
@@ -146,9 +145,7 @@ export class BrokenRoutes {
         .filter(
           ({ isUnanswered, series }) => !isUnanswered || (series?.count ?? 0) >= TIMEOUTS_MIN,
         ),
-      ...host.refusals
-        .list(undefined, { ofAllKinds: true })
-        .flatMap((refusal) => this.#failureOf(refusal) ?? []),
+      ...host.refusals.list().flatMap((refusal) => this.#failureOf(refusal) ?? []),
     ].filter(({ cluster, last_at }) => last_at >= since && cluster !== host.settings.clusterId)
     const own = ownWorkIn(failures)
     // Other clusters without a route may lie behind the same hop, and then belong to its problem.
@@ -164,7 +161,7 @@ export class BrokenRoutes {
     const { count, first_at, kind, last_at, reason, subject } = refusal
     const series = { count, first_at, last_at }
     if (kind === 'route' || kind === 'own_route') return { cluster: subject, ...series }
-    const { cluster: lastCluster, node: offeredBy = '' } = particularsOf(refusal)
+    const { cluster: lastCluster, node: offeredBy = '' } = refusal.particulars ?? {}
     if (
       kind !== 'call' &&
       (reason === 'gone' || reason === 'unanswered') &&

@@ -1,10 +1,5 @@
 /** Runs the decisions that one node would make about a call, without making the call. */
-import {
-  particularsOf,
-  RECENT_SECONDS,
-  type RouteBreak,
-  settingOf,
-} from '../../../core/telemetry/index.ts'
+import { RECENT_SECONDS, type RouteBreak, settingOf } from '../../../core/telemetry/index.ts'
 import { NODE_QUESTIONS } from '../../../core/wire/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 
@@ -52,9 +47,10 @@ export function admissionRefusal(
 export function hasLimitedCalls({ host }: RunningFabric, origin: string): boolean {
   const since = host.env.clock.wall() - RECENT_SECONDS
   return host.refusals.list().some((refusal) => {
-    const { cluster, work = refusal.subject } = particularsOf(refusal)
+    const { cluster, work = refusal.subject } = refusal.particulars ?? {}
+    const isCall = refusal.kind === 'admission' || refusal.kind === 'remote_call'
     const isLimit = refusal.reason === 'rate_limited' && refusal.last_at >= since
-    return isLimit && cluster === origin && !NODE_QUESTIONS.has(work)
+    return isCall && isLimit && cluster === origin && !NODE_QUESTIONS.has(work)
   })
 }
 

@@ -32,7 +32,6 @@ export function isQuestionRefused(end: RouteBreak | undefined): boolean {
   return end?.reason === 'rate_limited' || (end?.reason === 'unseen' && end.detail === REFUSES)
 }
 
-/** Earlier releases know only the reason and the detail. */
 export function outOfTime(hop: Hop): RouteBreak {
   const detail = 'where the walk reached its limit of time or questions'
   return { ...hop, reason: 'unseen', detail, is_out_of_time: true }
@@ -82,7 +81,7 @@ export async function askHop(running: RunningFabric, question: HopQuestion): Pro
   if (link?.cluster_id !== next.cluster_id) return { end: { ...ends, reason: 'unlinked' } }
   if (link.extensions.length === 0) return unseen('which is a Python node')
   const entry = reportEntry(running, next)
-  if (entry === undefined) return unseen('which has no monitoring or runs an older release')
+  if (entry === undefined) return unseen('which has no monitoring')
   const timeoutMs = Math.min(question.timeout_ms, HOP_TIMEOUT_MS_MAX)
   const heardBytes = fabric.peers.sender.receivedBytes(next.node_id)
   try {
@@ -100,7 +99,6 @@ export async function askHop(running: RunningFabric, question: HopQuestion): Pro
         ? { end: { ...ends, reason: 'rate_limited', detail: host.settings.clusterId } }
         : unseen(REFUSES)
     }
-    if (text === 'null') return unseen('which runs an older release')
     return readAnswer(text) ?? unseen('whose answer cannot be read')
   } catch (error) {
     const isLate = error instanceof RpcError && error.rpcCode === RPC_CODES.timedOut

@@ -2,7 +2,6 @@
 import {
   type FactsOf,
   factsOf,
-  particularsOf,
   type RouteBreak,
   routeBreak,
   settingOf,
@@ -172,7 +171,7 @@ function rejections(
     return peer === undefined ? [] : ({ ...ownHop(running), peer, reason: state } as const)
   })
   const refused = routing.refusedAnnouncements(target).flatMap((refusal): RouteBreak[] => {
-    const peer = neighbors.find((one) => one.node_id === particularsOf(refusal).node)
+    const peer = neighbors.find((one) => one.node_id === refusal.particulars?.node)
     if (peer === undefined || refusal.last_at < since) return []
     const link = { ...ownHop(running), peer }
     if (refusal.reason === 'signature') return [{ ...link, reason: 'unsigned' }]

@@ -3,7 +3,7 @@
  * detection hears nothing from such a peer, and goes on saying that it has left or is dead.
  */
 import type { DialExplanation } from '../../../cluster/fabric/index.ts'
-import { particularsOf, RECENT_SECONDS, type Refusal } from '../../../core/telemetry/index.ts'
+import { RECENT_SECONDS, type Refusal } from '../../../core/telemetry/index.ts'
 import { NODE_STOPPING_TEXT } from '../../../core/wire/index.ts'
 import type { NodeHost, PeerExplanation } from '../../host/index.ts'
 
@@ -36,5 +36,5 @@ function isRefused({ detail, failure, refused }: DialExplanation): boolean {
 function keepsOut(refusal: Refusal, nodeId: string): boolean {
   const { kind, reason } = refusal
   const isLasting = kind === 'connection' || (kind === 'peer' && !PASSING.has(reason))
-  return isLasting && particularsOf(refusal).node === nodeId
+  return isLasting && refusal.particulars?.node === nodeId
 }

@@ -76,8 +76,8 @@ describe('the latency of a node', () => {
 })
 
 describe("the timeline of a consumer's poll", () => {
-  function timelinesWith(defaults: '0.7' | '0.8') {
-    const { meters } = telemetryBesidePeers(() => {}, {}, defaults)
+  it('is kept only if it has failed', () => {
+    const { meters } = telemetryBesidePeers()
     const ended = (u: string, fun: string, error?: Error) => {
       const request = { u, cmds: [{ fun }] } as unknown as Parameters<typeof meters.ended>[0]
       meters.ended(request, 20_000, 0, error)
@@ -86,25 +86,17 @@ describe("the timeline of a consumer's poll", () => {
     ended('failed poll', 'queue_receive', new Error('no such queue'))
     ended('call', 'price')
     expect(meters.events.counts.metrics().total_cross_system_correlations).toBe(3)
-    return ['poll', 'failed poll', 'call'].filter((id) => meters.events.isKept(id))
-  }
-
-  it("is kept only if it has failed, with the defaults of '0.8'", () => {
-    expect(timelinesWith('0.8')).toEqual(['failed poll', 'call'])
-  })
-
-  it('is always kept with older defaults', () => {
-    expect(timelinesWith('0.7')).toEqual(['poll', 'failed poll', 'call'])
+    const kept = ['poll', 'failed poll', 'call'].filter((id) => meters.events.isKept(id))
+    expect(kept).toEqual(['failed poll', 'call'])
   })
 })
 
 function telemetryBesidePeers(
   onAsked: (cluster: string, id: string) => void = () => {},
   federationConfig = {},
-  defaults: '0.7' | '0.8' | null = null,
 ) {
   const env = createVirtualEnv({ seed: 1 })
-  const { settings } = resolveSettings({ clusterId: 'oak', federationConfig, defaults })
+  const { settings } = resolveSettings({ clusterId: 'oak', federationConfig })
   const none = () => 0
   const work = new WorkTable(env, () => 'here')
   const meters = new Meters({

@@ -166,7 +166,7 @@ export class NodeHost {
     this.isPassive = deps.passiveStorage !== undefined
     const ownName = (): string => nodeName(settings.name, deps.nodeId())
     nameNode(env, ownName)
-    this.work = new WorkTable(env, ownName, defaultFlagsOf(settings.defaults))
+    this.work = new WorkTable(env, ownName)
     const work = deps.createMeters && this.work
     this.storage = createNodeStorage(
       env,

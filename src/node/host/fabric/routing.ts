@@ -18,7 +18,6 @@ import {
   createEd25519,
   type LinkStateUpdate,
   NODE_QUESTIONS,
-  ROUTE_SENDER_TEXT,
   type RouteKeyAnnouncement,
 } from '../../../core/wire/index.ts'
 import type { Hubs } from '../../../federation/hubs/index.ts'
@@ -494,7 +493,7 @@ export class Routing {
       // A bad signature is attributed to the advertiser, whichever destination the route is for.
       reason === 'signature' ? advertiser : destination,
       reason,
-      `${detail === '' ? reason : detail}, ${ROUTE_SENDER_TEXT.write({ sender, cluster: advertiser })}`,
+      `${detail === '' ? reason : detail}, announced by ${sender} of cluster ${advertiser}`,
       undefined,
       { node: sender, code: reason === 'signature' ? detail : undefined },
     )

@@ -17,7 +17,6 @@ import { aliasCommands } from './action-aliases.ts'
 import type { ActionRunner } from './action-runner.ts'
 import { type ActionTable, bodyOf, type ListedAction } from './action-table.ts'
 import type { ActionTargets, Target, TargetAnswers } from './action-targets.ts'
-import { type DrainAnswers, EarlierDrains } from './earlier-drains.ts'
 import {
   type ActionOrder,
   type Done,
@@ -32,16 +31,15 @@ import { type ActionRequest, actionRequest } from './request.ts'
  * The queries between nodes for executing orders. This is a type and not an interface, because its
  * members are looked up by query name.
  */
-export type ActionAnswers = DrainAnswers &
-  TargetAnswers & {
-    /** Executes an order that another node has issued. */
-    takeAction(
-      question: { readonly from: string; readonly id: string },
-      askingCluster?: string,
-    ): Promise<OrderOutcome>
-    /** Returns an order that this node has sent. */
-    sentAction(id: string): ActionOrder | undefined
-  }
+export type ActionAnswers = TargetAnswers & {
+  /** Executes an order that another node has issued. */
+  takeAction(
+    question: { readonly from: string; readonly id: string },
+    askingCluster?: string,
+  ): Promise<OrderOutcome>
+  /** Returns an order that this node has sent. */
+  sentAction(id: string): ActionOrder | undefined
+}
 
 export interface ActionOrdersDeps {
   readonly env: { readonly clock: Pick<Clock, 'wall'>; readonly random: Pick<Random, 'ulid'> }
@@ -76,7 +74,6 @@ export class ActionOrders {
   readonly commands: readonly ManagementCommand[]
   readonly answers: ActionAnswers
   readonly #deps: ActionOrdersDeps
-  readonly #earlierDrains: EarlierDrains
   /** The orders in flight by id, so that the executing nodes can fetch them. */
   readonly #sentOrders = new Map<string, SentOrder>()
   /**
@@ -86,21 +83,11 @@ export class ActionOrders {
   readonly #nodesByKey = new Map<string, readonly string[]>()
 
   constructor(deps: ActionOrdersDeps) {
-    const { asking, nodeId, runner, table, targets } = deps
+    const { nodeId, table, targets } = deps
     this.#deps = deps
-    this.#earlierDrains = new EarlierDrains({
-      nodeId,
-      asking,
-      carryOut: (order, via) => {
-        const own = this.#plainOrder(targets.resolve('node', nodeId))
-        const permissions = ['operate', 'administer'] as const
-        return runner.carryOut({ ...own, ...order, subject: 'node', permissions }, via)
-      },
-    })
     const commandOf = (action: ListedAction) => this.#commandOf(action)
     this.commands = [...table.all.map(commandOf), ...aliasCommands(nodeId, table, commandOf)]
     this.answers = {
-      ...this.#earlierDrains.answers,
       ...targets.answers,
       takeAction: ({ from, id }, cluster) => this.#takeAction(from, id, cluster),
       sentAction: (id) => {
@@ -151,9 +138,8 @@ export class ActionOrders {
    *   ambiguous.
    */
   #requestOf(action: ListedAction, asked: ManagementOrder): ActionRequest {
-    const { table, targets } = this.#deps
-    const target = targets.resolve(action.definition.subject, asked.params.id ?? '')
-    return actionRequest(action, asked, target, table)
+    const target = this.#deps.targets.resolve(action.definition.subject, asked.params.id ?? '')
+    return actionRequest(action, asked, target)
   }
 
   #orderOf({ order }: ActionRequest): ActionOrder {
@@ -161,10 +147,7 @@ export class ActionOrders {
     return { ...order, id: env.random.ulid(), node_id: nodeId, at: env.clock.wall() }
   }
 
-  /**
-   * Builds an order without input, reason or permissions, for denied requests and for drains from
-   * release 0.2.0.
-   */
+  /** Builds an order without input, reason or permissions, for a denied request. */
   #plainOrder(target: Target) {
     const { env, nodeId } = this.#deps
     return {
@@ -251,7 +234,7 @@ export class ActionOrders {
     const { asking, env, nodeId } = this.#deps
     const { node_id: node } = order
     if (!asking.askableNodes().has(node))
-      return refused(409, 'it cannot be asked: it runs without monitoring, or an older version')
+      return refused(409, 'it cannot be asked: it runs without monitoring')
     const id = env.random.ulid()
     const sent: SentOrder = { order, isFetched: false }
     this.#sentOrders.set(id, sent)
@@ -262,14 +245,7 @@ export class ActionOrders {
       const why = 'it does not answer, so the outcome is unknown: check its audit log'
       return refused(503, why, { is_unknown: true })
     }
-    const earlier = order.dry_run ? undefined : await this.#earlierDrains.send(order, id)
-    return (
-      earlier ??
-      refused(
-        503,
-        'it does not answer, or runs an older version that cannot do this: nothing was done',
-      )
-    )
+    return refused(503, 'it does not answer: nothing was done')
   }
 
   async #takeAction(from: string, id: string, cluster: string | undefined): Promise<OrderOutcome> {

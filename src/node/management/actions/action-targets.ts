@@ -82,7 +82,7 @@ export class ActionTargets {
       ? this.#notFound(order)
       : refused(
           409,
-          `${whatOf(order)} is on ${this.nameOf(away)}, which cannot be asked: it does not answer, or runs an older version`,
+          `${whatOf(order)} is on ${this.nameOf(away)}, which cannot be asked: it does not answer`,
         )
   }
 

@@ -3,7 +3,6 @@ import { Type } from 'typebox'
 import { actionsOn } from '../../../cluster/contract/index.ts'
 import type { DrainState } from '../../../core/wire/index.ts'
 import { RESTART_EXIT_CODE } from '../../host/index.ts'
-import { drainText } from './earlier-drains.ts'
 import { linkActions } from './link-actions.ts'
 import { logActions } from './log-actions.ts'
 import type { NodeControl } from './node-control.ts'
@@ -123,4 +122,10 @@ function endingText(left: DrainState['left']): string {
   const named = left.slice(0, LEFT_NAMED).map(({ count, what }) => `${count} ${what}`)
   if (left.length > LEFT_NAMED) named.push('and others')
   return `, and ends what it has: ${named.join(', ')}`
+}
+
+/** Returns the summary of a drain or undrain for the audit log. */
+function drainText(name: string, isOut: boolean, isUnchanged: boolean): string {
+  const text = isOut ? `${name} was taken out of service` : `${name} takes work again`
+  return isUnchanged ? `${text}, as before` : text
 }

@@ -27,7 +27,7 @@ interface Gathered<T> {
 type EventsView = Omit<Awaited<ReturnType<JobViews['events']>>, 'cluster_id'>
 type Ask<T> = (nodeId: string) => Promise<JobAnswer<T> | undefined>
 
-/** @param forms A queue's node may run an older release, which sends whole errors to everyone. */
+/** @param forms This node's forms of errors, which may be stricter than those of a queue's node. */
 export function jobViews(sources: FabricSources, forms: ErrorForms): JobViews {
   const { asking, details, self } = sources
   return {
@@ -35,9 +35,7 @@ export function jobViews(sources: FabricSources, forms: ErrorForms): JobViews {
       checkCursor(query)
       const question = { queue: queue.name, query, withData }
       const { found, missing } = await gather(sources, queue, (id) =>
-        id === details.nodeId
-          ? self.jobs(question)
-          : asking.ask(id, query.tags ? 'taggedJobs' : 'jobs', question),
+        id === details.nodeId ? self.jobs(question) : asking.ask(id, 'jobs', question),
       )
       const page = mergedPages(found, query)
       const jobs = withData ? page.jobs : page.jobs.map((job) => withErrorForm(job, forms))
@@ -178,5 +176,5 @@ async function gather<T>(
   return { found, missing: problems.join(' ') || null }
 }
 
-const SILENCE = { problem: 'it does not answer, or runs an older version', status: 503 } as const
-const NO_SEARCHER = { problem: 'the nodes that have queues do not answer, or run an older version' }
+const SILENCE = { problem: 'it does not answer', status: 503 } as const
+const NO_SEARCHER = { problem: 'the nodes that have queues do not answer' }

@@ -18,7 +18,7 @@ import type {
 } from '../../../core/wire/index.ts'
 import { FIRST_BYTE, isOfPool } from '../../../core/wire/index.ts'
 import type {
-  NewerWork,
+  FurtherWork,
   TimeRange,
   WorkFilter,
   WorkViews,
@@ -157,8 +157,8 @@ export class FabricWork implements WorkViews {
     return { ...coverage, rows }
   }
 
-  async graph(range: TimeRange, newer: NewerWork = {}) {
-    const query = { ...this.#aligned(range), ...newer, labels: ['caller', 'program'] as const }
+  async graph(range: TimeRange, further: FurtherWork = {}) {
+    const query = { ...this.#aligned(range), ...further, labels: ['caller', 'program'] as const }
     const { rows, seconds, ...coverage } = await this.#totals(query)
     const linked = rows.flatMap((row) => {
       const ends = endsOf(row)
@@ -214,12 +214,12 @@ export class FabricWork implements WorkViews {
     return { ...coverage, resources: resources.sort((a, b) => b.used / b.limit - a.used / a.limit) }
   }
 
-  async moment(range: TimeRange, withPrivate: boolean, newer: NewerWork = {}) {
+  async moment(range: TimeRange, withPrivate: boolean, further: FurtherWork = {}) {
     const { problems } = this.#deps
     const { since, until } = this.#aligned(range)
     const [{ work, ...coverage }, before, { changes }] = await Promise.all([
-      this.summaries(newer, { since, until }),
-      this.summaries(newer, { since: since - BASELINE_SECONDS, until: since }),
+      this.summaries(further, { since, until }),
+      this.summaries(further, { since: since - BASELINE_SECONDS, until: since }),
       this.changes({ since: since - CHANGES_BEFORE_SECONDS, until: range.until }, withPrivate),
     ])
     return {

@@ -59,17 +59,13 @@ export function queueAnswers(
     messages(cluster, queue, limit, tags) {
       const asked = { queue, limit, after: '', error: null, tags }
       return firstAnswer(cluster, queue, (id) =>
-        id === nodeId
-          ? self.messages(asked)
-          : asking.ask(id, tags ? 'taggedMessages' : 'messages', asked),
+        id === nodeId ? self.messages(asked) : asking.ask(id, 'messages', asked),
       )
     },
     deadLetters(cluster, queue, page) {
       const asked = { queue, ...page }
       return firstAnswer(cluster, queue, (id) =>
-        id === nodeId
-          ? self.deadLetters(asked)
-          : asking.ask(id, page.tags ? 'taggedLetters' : 'deadLetters', asked),
+        id === nodeId ? self.deadLetters(asked) : asking.ask(id, 'deadLetters', asked),
       )
     },
 

@@ -6,13 +6,7 @@
  * that event is no longer buffered. `numbers` events are not buffered, because they would soon
  * displace all others.
  */
-import {
-  BoundedQueue,
-  type Cancel,
-  type DefaultsRelease,
-  defaultFlagsOf,
-  type Env,
-} from '../../../core/base/index.ts'
+import { BoundedQueue, type Cancel, type Env } from '../../../core/base/index.ts'
 import {
   encodeJson,
   type ManagementEvent,
@@ -27,9 +21,9 @@ type PayloadOf<K extends ManagementEventType> = Extract<
 >['payload']
 type About = Partial<Pick<ManagementEvent, 'cluster_id' | 'node_id'>>
 
-export interface EventRingLimits {
+interface EventRingLimits {
   readonly eventsMax?: number
-  /** Limits the JSON of all payloads together. By default, only the number of events is limited. */
+  /** Limits the JSON of all payloads together. */
   readonly charactersMax?: number | undefined
 }
 
@@ -41,13 +35,9 @@ interface KeptEvent {
 const EVENTS_KEPT = 10_000
 const CHARACTERS_KEPT = 2_000_000
 
-export function eventLimitsOf(defaults: DefaultsRelease | null | undefined): EventRingLimits {
-  return defaultFlagsOf(defaults).boundsEvents ? { charactersMax: CHARACTERS_KEPT } : {}
-}
-
 export function createEventRing(
   { clock, random }: Pick<Env, 'clock' | 'random'>,
-  { charactersMax, eventsMax = EVENTS_KEPT }: EventRingLimits = {},
+  { charactersMax = CHARACTERS_KEPT, eventsMax = EVENTS_KEPT }: EventRingLimits = {},
 ) {
   const observers = new Set<(event: ManagementEvent) => void>()
   /** Events up to and including this id are no longer available. */
@@ -61,10 +51,10 @@ export function createEventRing(
   }
 
   function keep(event: ManagementEvent): void {
-    const characters = charactersMax === undefined ? 0 : encodeJson(event.payload).length
+    const characters = encodeJson(event.payload).length
     keptCharacters += characters
     kept.push({ event, characters })
-    while (keptCharacters > (charactersMax ?? 0)) forget(kept.shift() as KeptEvent)
+    while (keptCharacters > charactersMax) forget(kept.shift() as KeptEvent)
   }
 
   return {

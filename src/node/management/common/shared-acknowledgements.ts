@@ -20,9 +20,9 @@ type About = {
   readonly id: string
   /**
    * Distinguishes two changes of one problem, because an identical query would be answered from the
-   * cache. Nodes of release 0.2.0 omit it.
+   * cache.
    */
-  readonly at?: number
+  readonly at: number
 }
 
 /**
@@ -32,8 +32,6 @@ type About = {
 export type AcknowledgementAnswers = {
   /** Notifies this node that a problem was acknowledged on another node. */
   hearAcknowledged(about: About): Promise<void>
-  /** Returns who acknowledged a problem on this node. Nodes of release 0.2.0 use this query. */
-  acknowledgedBy(id: string): string | undefined
   /** Returns the full acknowledgement, including its note and expiry. */
   acknowledgement(
     about: Omit<About, 'from'>,
@@ -79,10 +77,9 @@ export function createSharedAcknowledgements(deps: SharedAcknowledgementDeps) {
     async hearAcknowledged({ from, ...about }) {
       const { id } = about
       const given: unknown = await asking.ask(from, 'acknowledgement', about)
-      const by = memberAt(given, 'by') ?? (await asking.ask(from, 'acknowledgedBy', id))
+      const by = memberAt(given, 'by')
       if (typeof by === 'string') problems.acknowledge(id, by, termsIn(given, clock.wall()))
     },
-    acknowledgedBy: (id) => problems.find(id)?.acknowledged?.by,
     acknowledgement({ id }) {
       const known = problems.find(id)?.acknowledged
       return known ? { ...known, observed_at: clock.wall() } : undefined

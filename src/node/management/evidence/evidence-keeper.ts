@@ -3,7 +3,7 @@
  * of the monitoring, so that a process that crashes at once still leaves its last lines.
  * docs/reference/evidence.md describes what is stored, and its bounds.
  */
-import { type Cancel, defaultFlagsOf, withTimeLimit } from '../../../core/base/index.ts'
+import { type Cancel, withTimeLimit } from '../../../core/base/index.ts'
 import type { NodeStorage } from '../../../core/storage/index.ts'
 import { createLog, errorFingerprint, type Log, nodeName } from '../../../core/telemetry/index.ts'
 import type { KeptSpan } from '../../../core/wire/index.ts'
@@ -56,7 +56,6 @@ export class EvidenceKeeper {
     const { fabric, host, nodeId: node_id } = running
     const { env, settings, work } = host
     const storage = host.storage.open()
-    const isOn = settings.storeEvidence ?? defaultFlagsOf(settings.defaults).storesEvidence
     if (storage === undefined || !(storage.cluster ?? storage).isDurable) return
     const store = new BucketStore(storage, env.clock)
     if (host.isPassive) {
@@ -64,11 +63,12 @@ export class EvidenceKeeper {
       return
     }
     // What was stored before the setting was switched off must still expire.
-    if (settings.storeEvidence === false)
+    if (settings.storeEvidence === false) {
       this.#sweepRegularly(store, async (writes) => {
         for (const write of writes) await store.add(write)
       })
-    if (!isOn) return
+      return
+    }
     const source: Source = {
       ...{ instance_id: fabric.instanceId, node_id, name: nodeName(settings.name, node_id), since },
       access: store.isShared ? new StoredRights(running).ownAccess() : undefined,

@@ -14,7 +14,6 @@ export interface ProblemTracesDeps {
   readonly clock: Clock
   readonly examples: Pick<TraceExamples, 'all' | 'pinned' | 'usual'>
   readonly keeper: Pick<EvidenceKeeper, 'keepProblemTrace'>
-  readonly boundsMemory?: boolean
 }
 
 const NAMED_MAX = 200
@@ -94,7 +93,6 @@ export class ProblemTraces {
       ids.delete(id)
       pinned.delete(id)
     }
-    if (!this.#deps.boundsMemory) return
     let bytes = 0
     for (const id of [...ids.keys()].reverse()) {
       bytes += heldBytes(pinned.get(id))

@@ -52,8 +52,8 @@ export function createFabricAudit({ asking, audit, clusterId, nodeId, others }: 
       const silent = Number(audit.database !== undefined && stored === undefined)
       const ordered = new Set(all.flatMap(({ id, through }) => (through === null ? id : [])))
       const rows = all
-        // An order for another node is recorded on both nodes, so drop the duplicate. Nodes of
-        // release 0.2.0 record it under different ids.
+        // An order for another node is recorded on both nodes, so drop the duplicate. In stored
+        // records without an action, the two have different ids.
         .filter(
           ({ action, id, through }) =>
             through === null || !(action === undefined ? answered.has(through) : ordered.has(id)),

@@ -3,7 +3,7 @@
  *
  * Each node records its start as a change, and changes go wherever the measurements go: into the
  * storage, to an heir, or into the archive in PostgreSQL. So a history is kept if a node that
- * answers has its start. This also holds for older releases.
+ * answers has its start.
  */
 import { givenName } from '../../../core/telemetry/index.ts'
 import type { WorkChange } from '../../../core/wire/index.ts'
@@ -51,14 +51,12 @@ export function keptHistories(lifetimes: readonly Lifetime[], held: HeldChanges)
 }
 
 function isUsuallyKept({ end, historyIn, name }: Lifetime, running: readonly Lifetime[]): boolean {
-  const isRestored = running.some((one) => one.name === name && one.historyIn === 'disk')
   switch (historyIn) {
     case 'database':
       return running.some((one) => one.historyIn === 'database')
     case 'disk':
-      return isRestored
+      return running.some((one) => one.name === name && one.historyIn === 'disk')
     case 'memory':
-      // Older releases do not announce their storage.
-      return isRestored || (end?.how === 'stopped' && running.length > 0)
+      return end?.how === 'stopped' && running.length > 0
   }
 }

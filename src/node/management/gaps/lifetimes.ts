@@ -40,8 +40,6 @@ export interface LifetimesDeps {
 
 const ENDED_MAX = 1_000
 const WITNESSES_MAX = 2
-/** These releases remember no lifetimes, and they run on the oldest nodes during an upgrade. */
-const OLDER_RELEASE = /^0\.[1-7]\./
 
 export class Lifetimes {
   readonly answers: LifetimeAnswers = {
@@ -83,14 +81,12 @@ export class Lifetimes {
 
   /** Asks the oldest nodes of the cluster, once each, what ended before this node could see it. */
   async learnEarlier(isAnswering: (nodeId: string) => boolean = () => true): Promise<void> {
-    const { clusterId, nodeId, table } = this.#deps
-    const rows = table.byId()
+    const { clusterId, nodeId } = this.#deps
     const all = this.all()
     // Nodes that have started together have seen the same.
     const before = (this.#running.get(nodeId)?.since ?? 0) - 1
     const oldest = all
       .filter((one) => !one.end && one.clusterId === clusterId && one.since < before)
-      .filter((one) => !OLDER_RELEASE.test(rows.get(one.nodeId)?.version ?? ''))
       .filter((one) => isAnswering(one.nodeId))
       .sort((a, b) => a.since - b.since)
       .slice(0, WITNESSES_MAX)

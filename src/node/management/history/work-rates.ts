@@ -10,12 +10,9 @@ import type { RunningFabric } from '../../host/index.ts'
 export type FunctionNumbers = Pick<FunctionRow, 'name' | 'refused'> & {
   readonly calls_per_second: number
   readonly failed_per_second: number
-  /** Older nodes do not report this. */
+  /** Absent if no call ran recently. */
   readonly p95_ms?: number | null
-  /**
-   * The last error of a call that ran on this node. Absent if no call failed or the node is of an
-   * older version.
-   */
+  /** The last error of a call that ran on this node. Absent if no call failed. */
   readonly last_error?: NonNullable<FunctionRow['last_error']>
   /** Whether most of the function's calls fail on this node. */
   readonly is_failing?: boolean

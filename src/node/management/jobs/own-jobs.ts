@@ -31,8 +31,8 @@ export type JobAnswer<T> =
 export interface ListQuestion {
   readonly queue: string
   readonly query: JobQuery
-  /** Whether the caller may see whole errors. Nodes of release 0.6.0 do not say. */
-  readonly withData?: boolean
+  /** Whether the caller may see whole errors. */
+  readonly withData: boolean
 }
 
 export interface JobQuestion {
@@ -40,8 +40,8 @@ export interface JobQuestion {
   readonly id: string
   /** Why the caller may not see payloads, results and stack traces, or null if the caller may. */
   readonly withheld: string | null
-  /** Whether the caller may see the progress. Nodes up to release 0.7.0 do not say. */
-  readonly withProgress?: boolean
+  /** Whether the caller may see the progress. */
+  readonly withProgress: boolean
 }
 
 export type OutputQuestion = Pick<JobQuestion, 'id' | 'queue'> &
@@ -91,7 +91,7 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
 
   const list = ({ query, queue, withData }: ListQuestion, cluster = settings.clusterId) =>
     answer(queue, { cluster, fun: 'queue_job_list' }, async ({ jobs }): Promise<JobPage> => {
-      const isWhole = withData === true && settings.mgmtEnabled
+      const isWhole = withData && settings.mgmtEnabled
       const page = await listJobs(jobs, query, isWhole ? undefined : forms)
       const rows = isWhole ? page.jobs : page.jobs.map((job) => withErrorForm(job, forms))
       return { ...page, jobs: rows.map(shownRow) }
@@ -109,7 +109,7 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
       )
     },
     jobs: list,
-    // Release 0.6.0 would ignore the tags, so they come under a name that it does not answer.
+    // Nodes of 0.8.0 ask under this name if the query has tags.
     taggedJobs: list,
     ...clusterAnswers(host),
     jobCounts: (name: string, cluster = settings.clusterId) =>
@@ -147,12 +147,11 @@ function disclosureOf(
   { mgmtEnabled, mgmtShowProgress, name }: RunningFabric['host']['settings'],
   caller: Pick<JobQuestion, 'withheld' | 'withProgress'>,
 ) {
-  const maySeeProgress = caller.withProgress === true
-  const withProgress = maySeeProgress && (mgmtEnabled || mgmtShowProgress === true)
+  const withProgress = caller.withProgress && (mgmtEnabled || mgmtShowProgress === true)
   const ofNode = mgmtEnabled
     ? null
     : `Payloads, results${withProgress ? '' : ', progress'} and whole errors are not shown, because the queue's node ${name} does not have the setting mgmt_enabled.`
-  const withheld = maySeeProgress ? (ofNode ?? caller.withheld) : (caller.withheld ?? ofNode)
+  const withheld = caller.withProgress ? (ofNode ?? caller.withheld) : (caller.withheld ?? ofNode)
   return { withheld, withProgress }
 }
 

@@ -21,7 +21,7 @@ export function shownWithForms(job: JobDetails, forms: ErrorForms): ReturnType<t
   return shownJob({ ...withErrorForm(job, forms), steps }, strictErrorText)
 }
 
-/** The asking node does this again, because the queue's node may run an older release. */
+/** The asking node does this again, because its own forms may be stricter. */
 export function readersJob(
   job: JobDetail,
   forms: ErrorForms,

@@ -44,8 +44,6 @@ interface Asked {
 
 /** The nodes share this number of lines, which bounds the memory of one request. */
 const GATHERED_LINES_MAX = 50_000
-/** These releases cannot read their log from a cursor, and know no trace ids. */
-export const OLDER_RELEASE = /^0\.[0-7]\./
 
 export class FabricLogs implements FabricLogViews {
   readonly #nodeId: string
@@ -159,7 +157,6 @@ export class FabricLogs implements FabricLogViews {
     if (id === this.#nodeId) return this.#own.page(question, caller, this.rights.ofAdmitted(caller))
     if (cluster_id !== this.#clusterId) return 'other_cluster'
     if (status === 'unavailable') return 'down'
-    if (OLDER_RELEASE.test(version ?? '')) return 'older_release'
     const relayed = LogRights.relayed(caller, proof, this.#nodeId, id)
     const outcome = await this.#asking.ask(id, 'logPage', { ...question, caller: relayed })
     return outcome ?? (version === null ? 'no_reports' : 'no_answer')

@@ -1,5 +1,4 @@
 /** Creates the parts that serve the logs and traces of all nodes, and that name their gaps. */
-import { defaultFlagsOf } from '../../../core/base/index.ts'
 import type { Audit } from '../../../observe/audit/index.ts'
 import { auditSystem } from '../../../observe/audit/system.ts'
 import type { Asking } from '../../host/index.ts'
@@ -36,7 +35,6 @@ export function createEvidence(
     clock: env.clock,
     examples: host.work.examples,
     keeper,
-    boundsMemory: defaultFlagsOf(host.settings.defaults).boundsMemory,
   })
   const logs = new FabricLogs(running, table, { env, audit, log: log.log, monitoringUrl }, stored)
   const gaps = new FabricGaps({ ...own, lifetimes, history })

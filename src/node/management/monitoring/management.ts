@@ -33,7 +33,7 @@ import { createOwnActions, type OwnActions } from '../answers/own-actions.ts'
 import { type SelfAnswers, selfAnswers } from '../answers/own-answers.ts'
 import { queueAnswers } from '../answers/queue-answers.ts'
 import { type SystemViews, systemViews } from '../answers/system-views.ts'
-import { createEventRing, eventLimitsOf } from '../common/event-ring.ts'
+import { createEventRing } from '../common/event-ring.ts'
 import { type FollowedEvents, followedEvents } from '../common/events.ts'
 import {
   createSharedAcknowledgements,
@@ -101,7 +101,7 @@ export class NodeManagement {
     this.#records = new NodeRecords(deps)
     this.profiles = new NodeProfiles(running, this.#records)
     const { details, history, table } = this.#records
-    const events = followedEvents(env, createEventRing(env, eventLimitsOf(host.settings.defaults)))
+    const events = followedEvents(env, createEventRing(env))
     const edges = () => clusterEdges(details)
     this.#changes = new FabricChanges({ env, table, catalog, problems, events, edges })
 

@@ -10,7 +10,6 @@
 
 import {
   type Cancel,
-  defaultFlagsOf,
   type OnDemand,
   withoutSpans,
   withTimeLimit,
@@ -81,7 +80,7 @@ export class MonitoringLoader {
 
   /** Rejects with `MonitorListenError` if the server cannot listen. */
   async start(): Promise<void> {
-    const { env, machine, release, settings, storage } = this.#deps.running.host
+    const { env, machine, release, storage } = this.#deps.running.host
     const opened = storage.open()
     await this.#work.start(opened?.isDurable === true ? opened.keys : undefined)
     this.#keeper.start()
@@ -90,8 +89,7 @@ export class MonitoringLoader {
       this.#crash = takeCrashNote(path)
       this.#stopNotingCrashes = leaveCrashNote(path, env)
     }
-    const { loadsMonitoringLate } = defaultFlagsOf(settings.defaults)
-    const mayWait = machine === undefined && loadsMonitoringLate && !opened?.passive
+    const mayWait = machine === undefined && !opened?.passive
     const lasting = opened?.cluster ?? opened
     if (mayWait && lasting?.isDurable) {
       const run = [this.#deps.node.version, release, this.#work.chosenSettings]

@@ -4,7 +4,7 @@
  */
 
 import { replicasSystem } from '../../../cluster/replicas/index.ts'
-import { type Cancel, defaultFlagsOf } from '../../../core/base/index.ts'
+import type { Cancel } from '../../../core/base/index.ts'
 import type { Finding, Log, ProcessProbe } from '../../../core/telemetry/index.ts'
 import { type AlertHistoryRecord, graded, problemOfAlert } from '../../../core/telemetry/index.ts'
 import type { Silence } from '../../../core/wire/index.ts'
@@ -143,10 +143,9 @@ export class NodeMonitoring {
     const place = { nodeId, clusterId: settings.clusterId }
     const queues = () => systems.of(queueSystem).api
     const replicas = () => systems.of(replicasSystem).api?.ended
-    const flags = defaultFlagsOf(settings.defaults)
     const { channels = [], enabled = false, problems: sent } = settings.alerting ?? {}
     const sendsProblems = enabled && sent !== 'none' && channels.length > 0
-    const watched = { env, problems, keeper, flags, queues, replicas, sendsProblems }
+    const watched = { env, problems, keeper, queues, replicas, sendsProblems }
     this.#workers = new WatchedWorkers(watched, place)
     this.#management = new NodeManagement({ ...given, keeper })
     const management = this.#management
@@ -244,7 +243,6 @@ export class NodeMonitoring {
     const followed = this.#followed.attach(this.compared.attach(this.#profiled.attach(found)))
     const { host, nodeId } = this.#running
     const streaks = this.#streaks.ongoing(host.env.clock.wall())
-    // A node of an older release reads only the severity of a finding, and not its harm.
     const own = withLostCalls(withoutPlannedWaits(followed), streaks, nodeId)
     return this.#workers.addTo(own).map(graded)
   }
@@ -253,7 +251,7 @@ export class NodeMonitoring {
     const { env, settings } = this.#running.host
     const { alerts, notifier } = this.telemetry
     const sendsProblems = settings.alerting && settings.alerting.problems !== 'none'
-    return sendsProblems && defaultFlagsOf(settings.defaults).notifiesOncePerProblem
+    return sendsProblems
       ? new GroupedAlerts({
           clock: env.clock,
           alerts,

@@ -67,7 +67,7 @@ export function createNodeSettings({ asking, log, running, settings, table }: No
         if (answer !== undefined) return answer
         throw new RequestRefusal(
           404,
-          `the settings of ${row.name} are not known: it does not answer, or runs an older version`,
+          `the settings of ${row.name} are not known: it does not answer`,
         )
       },
       async differences() {

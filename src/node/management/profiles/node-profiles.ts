@@ -121,7 +121,7 @@ export class NodeProfiles implements ProfileViews {
     this.#patient.forget()
     if (outcome === undefined)
       return {
-        refusal: `${nodeId} gave no profile. It may be down, run an older release, or belong to another cluster`,
+        refusal: `${nodeId} gave no profile. It may be down, or belong to another cluster`,
       }
     if ('profile' in outcome) this.#keep(outcome.profile, question)
     return outcome

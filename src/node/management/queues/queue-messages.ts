@@ -59,7 +59,7 @@ export function messageAnswers({ host, remote }: Pick<RunningFabric, 'host' | 'r
       return queue && deadLetterPage(queue, asked)
     },
   }
-  // Release 0.6.0 would ignore the tags, so they come under names that it does not answer.
+  // Nodes of 0.8.0 ask under these names if the question has tags.
   return { ...answers, taggedMessages: answers.messages, taggedLetters: answers.deadLetters }
 }
 

@@ -49,7 +49,7 @@ export function hasFault({ status }: QueueRow): boolean {
 /**
  * A consumer of a node that has left is listed only while it still holds messages.
  * @param served The consumers of the last hour and their messages, according to the database.
- * @param isUp Tells a node that has left from one whose release cannot report its share.
+ * @param isUp Tells a node that has left from one that has not answered.
  */
 export function mergedConsumers(
   served: readonly Consumer[],

@@ -3,7 +3,6 @@ import type { MissingEvidence, NodeRow } from '../../../core/wire/index.ts'
 import type { TimeRange } from '../../../observe/http-api/index.ts'
 import { ASKED_AT_ONCE_MAX } from '../../host/index.ts'
 import { type EarlierProcess, isMissingIn } from '../evidence/earlier-processes.ts'
-import { OLDER_RELEASE } from '../logs/fabric-logs.ts'
 import type { ListAnswer } from './own-traces.ts'
 import type { StoredAnswers } from './stored-traces.ts'
 
@@ -17,19 +16,16 @@ export class TraceSurvey {
   readonly #storedLacks = new Map<string, MissingEvidence>()
   readonly #rows: readonly NodeRow[]
   readonly #clusterId: string
-  /** The nodes that cannot answer such questions, with the reason. */
-  readonly #unable = new Map<NodeRow, string>()
+  /** The nodes that cannot answer such questions. */
+  readonly #unable: readonly NodeRow[]
   readonly #withheld = new Set<NodeRow>()
   readonly #dropped = new Map<NodeRow, number>()
 
   /** @param isAskable Whether a node serves the questions of other nodes. */
   constructor(rows: readonly NodeRow[], clusterId: string, isAskable: (id: string) => boolean) {
     const running = rows.filter(({ status }) => status !== 'unavailable')
-    for (const row of running) {
-      if (OLDER_RELEASE.test(row.version ?? '')) this.#unable.set(row, 'older_release')
-      else if (!isAskable(row.node_id)) this.#unable.set(row, 'no_reports')
-    }
-    this.#rows = running.filter((row) => !this.#unable.has(row))
+    this.#unable = running.filter((row) => !isAskable(row.node_id))
+    this.#rows = running.filter((row) => isAskable(row.node_id))
     this.#clusterId = clusterId
     this.answered = new Set(this.#rows.map(({ node_id }) => node_id))
   }
@@ -81,7 +77,7 @@ export class TraceSurvey {
 
   /** The nodes that need no gap, because they have answered or {@link missing} names them. */
   get accounted(): { readonly nodeId: string }[] {
-    const unable = Array.from(this.#unable.keys(), ({ node_id }) => node_id)
+    const unable = this.#unable.map(({ node_id }) => node_id)
     return [...this.answered, ...unable].map((nodeId) => ({ nodeId }))
   }
 
@@ -97,7 +93,7 @@ export class TraceSurvey {
       reason,
     })
     return [
-      ...(withUnable ? [...this.#unable].map(([row, reason]) => of(row, 'traces', reason)) : []),
+      ...(withUnable ? this.#unable.map((row) => of(row, 'traces', 'no_reports')) : []),
       ...[...this.#dropped]
         .filter(([, until]) => until >= since)
         .map(([row, until]) => ({ ...of(row, 'traces', 'dropped'), until })),

@@ -16,9 +16,9 @@ export interface CaseQuery extends WorkSubject {
   readonly since: number
   readonly until: number
   readonly symptom?: 'failed' | 'slow' | undefined
-  /** The bad cases are the requests that were refused after this exception. 0.7.0 ignores it. */
+  /** The bad cases are the requests that were refused after this exception. */
   readonly refusedWith?: string | undefined
-  /** The bad traces are those with this outcome. 0.7.0 ignores it. */
+  /** The bad traces are those with this outcome. */
   readonly lost?: 'refused' | 'abandoned' | undefined
 }
 

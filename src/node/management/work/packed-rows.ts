@@ -3,16 +3,14 @@
  * disk. The text has one line of JSON for each row, so a query parses only the rows that it needs.
  */
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
-import {
-  type Durations,
-  isOriginalWork,
-  isRoute,
-  type WorkCell,
-  type WorkKind,
-  type WorkLabels,
-  type WorkRow,
+import type {
+  Durations,
+  WorkCell,
+  WorkKind,
+  WorkLabels,
+  WorkRow,
 } from '../../../core/wire/index.ts'
-import { isOfStatement, topRows } from './top-rows.ts'
+import { topRows } from './top-rows.ts'
 
 /** A simulated node may not use zlib, so it keeps plain text, which has room for fewer rows. */
 export type Encoding = 'deflate' | 'plain'
@@ -20,13 +18,8 @@ export type Encoding = 'deflate' | 'plain'
 /** Bounds the time that reading a period takes, however well its rows compress. */
 const ROWS_MAX = 600
 const UNPACKED_BYTES_MAX = 4_000_000
-/** Release 0.4.0 reads only lines that begin with a bracket, so this hides newer work from it. */
-const INDENT = ' '
-/** Release 0.5.0 skips blanks, so routes are hidden from it in another way. */
-const ROUTE_MARK = '~'
-/** Release 0.7.0 would count the rows of statements as further requests. */
-const STATEMENT_MARK = '|'
-const MARKS: ReadonlySet<string> = new Set([INDENT, ROUTE_MARK, STATEMENT_MARK])
+/** A stored line may begin with one of these characters, which says nothing about its row. */
+const MARKS: ReadonlySet<string> = new Set([' ', '~', '|'])
 
 /** Folds the lesser rows into "other" rows until the text is at most `charactersMax` long. */
 export function packRows(
@@ -35,8 +28,8 @@ export function packRows(
   encoding: Encoding = 'deflate',
 ): string {
   for (let max = Math.min(rows.length, ROWS_MAX); ;) {
-    const lines = topRows(rows, max).map(
-      (row) => markOf(row) + JSON.stringify([row.kind, row.name, row.labels, rounded(row.cell)]),
+    const lines = topRows(rows, max).map((row) =>
+      JSON.stringify([row.kind, row.name, row.labels, rounded(row.cell)]),
     )
     const text = lines.sort().join('\n')
     const packed = encoding === 'plain' ? text : deflateRawSync(text).toString('base64')
@@ -69,12 +62,6 @@ export function unpackRows(packed: string, kind?: WorkKind, name?: string): Work
 }
 
 type Line = [WorkKind, string, WorkLabels, WorkCell]
-
-function markOf(row: WorkRow): string {
-  if (isRoute(row)) return ROUTE_MARK
-  if (isOfStatement(row)) return STATEMENT_MARK
-  return isOriginalWork(row.kind, row.labels.operation) ? '' : INDENT
-}
 
 function unmarked(line: string): string {
   return MARKS.has(line.charAt(0)) ? line.slice(1) : line

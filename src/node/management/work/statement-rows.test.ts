@@ -1,7 +1,8 @@
+import { deflateRawSync } from 'node:zlib'
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { STATEMENT, type WorkRow } from '../../../core/wire/index.ts'
-import { packRows } from './packed-rows.ts'
+import { packRows, unpackRows } from './packed-rows.ts'
 import { isOfStatement, topRows } from './top-rows.ts'
 import { rowsOf } from './work-query.ts'
 
@@ -52,7 +53,12 @@ it('leaves the requests of a node that has no statements without a label', () =>
   ])
 })
 
-it('hides statements from release 0.7.0, which reads lines after a blank or a tilde', () => {
-  const lines = periodOf(rowsOfServer([1, 2], 0)).packed.split('\n')
-  expect(lines.map((line) => /^[ ~]?\[/.test(line))).toEqual([true, false, false])
+it.each([' ', '~', '|'])("reads stored lines that begin with '%s'", (mark) => {
+  const rows = rowsOfServer([1, 2], 0)
+  const { packed } = periodOf(rows)
+  expect(packed.split('\n').map((line) => line[0])).toEqual(['[', '[', '['])
+  const marked = packed.replace(/^/gm, mark)
+  for (const stored of [marked, deflateRawSync(marked).toString('base64')])
+    expect(unpackRows(stored, 'dependency', 'db0')).toEqual(unpackRows(packed))
+  expect(unpackRows(packed)).toHaveLength(rows.length)
 })

@@ -1,6 +1,6 @@
 /**
- * Keeps the history and the changes in the node's storage, in namespaces that older releases do not
- * read. The keys are the slots of a ring, so the storage never holds more than the memory does.
+ * Keeps the history and the changes in the node's storage.
+ * The keys are the slots of a ring, so the storage never holds more than the memory does.
  */
 import type { Env, LogScope } from '../../../core/base/index.ts'
 import { intactEntries, readIntact, type StateStorage } from '../../../core/storage/index.ts'

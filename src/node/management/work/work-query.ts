@@ -1,13 +1,7 @@
 /** The one question that nodes ask each other about their history, and how a node answers it. */
 import { setImmediate } from 'node:timers/promises'
 import { groupRows } from '../../../core/telemetry/index.ts'
-import {
-  isOriginalWork,
-  isRoute,
-  OTHER_WORK,
-  type WorkRow,
-  type WorkSplit,
-} from '../../../core/wire/index.ts'
+import { isBasicWork, OTHER_WORK, type WorkRow, type WorkSplit } from '../../../core/wire/index.ts'
 import type { WorkFilter } from '../../../observe/http-api/index.ts'
 import { unpackRows } from './packed-rows.ts'
 import { isOfStatement, topKeys, topRows } from './top-rows.ts'
@@ -113,9 +107,9 @@ export function rowsOf({ packed }: Period, filter: WorkFilter, isByStatement = f
   const rows = unpackRows(packed, kind, name)
   return (isByStatement ? withStatements(rows) : rows.filter((row) => !isOfStatement(row)))
     .filter((row) =>
-      isRoute(row)
+      row.kind === 'route'
         ? routes === true
-        : all === true || isOriginalWork(row.kind, row.labels.operation),
+        : all === true || isBasicWork(row.kind, row.labels.operation),
     )
     .filter((row) => name === undefined || row.name === name)
     .filter(({ labels }) => node === undefined || labels.node === node)

@@ -14,7 +14,7 @@ export interface OtherJudges {
   reports(finding: Finding): boolean
 }
 
-/** An owner that is silent for this long has an older release, older `defaults` or no channel. */
+/** An owner that is silent for this long does not judge workers, or has no channel. */
 const STAND_IN_SECONDS = 60
 
 export class OwnFindings {

@@ -79,7 +79,7 @@ export function findStoppedScheduler(
   }
 }
 
-/** A node, or a worker of an earlier release, may have taken over since a worker's last call. */
+/** A node may have taken over since a worker's last call. */
 export function isLeftAlone(work: UnclaimedWork, last: CallRecord, now: number): boolean {
   return !work.isHeld && !(isTakenSince(work, last) && now - (work.takenAt ?? 0) <= SERVED_SECONDS)
 }

@@ -9,14 +9,13 @@ import type { EvidenceKeeper } from '../evidence/evidence-keeper.ts'
 import type { Place } from './about-worker.ts'
 import { OwnFindings } from './own-findings.ts'
 import { calledInTime, withoutWaitsForCalls, withWorkerAsCause } from './waits-for-calls.ts'
-import { WorkerJudge, type WorkerJudgeOptions } from './worker-judge.ts'
+import { WorkerJudge } from './worker-judge.ts'
 import { mayHaveWorkers, type WorkerSource, workerSourceOf } from './worker-source.ts'
 
 export interface WatchedWorkersDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
   readonly problems: Pick<NodeProblems, 'examineNow' | 'reportsOfOthers' | 'marked'>
   readonly keeper: Pick<EvidenceKeeper, 'store'>
-  readonly flags: WorkerJudgeOptions
   /** Whether this node has a channel to which it sends its problems. */
   readonly sendsProblems: boolean
   replicas(): { readonly hasOtherKeeper: boolean; readonly keeperKnown: Promise<void> } | undefined
@@ -43,7 +42,7 @@ export class WatchedWorkers {
   constructor(deps: WatchedWorkersDeps, place: Place) {
     this.#deps = deps
     this.#clusterId = place.clusterId
-    this.#judge = new WorkerJudge(deps.env, place, deps.flags)
+    this.#judge = new WorkerJudge(deps.env, place)
     this.#own = new OwnFindings({
       // A passive node has no links, so it must show what it has found itself.
       hasOwner: () => this.#mayWrite && deps.replicas()?.hasOtherKeeper === true,

@@ -98,8 +98,7 @@ export class WorkerDegradations {
       if (packed === undefined && isAwaited(start, start + seconds)) return
       this.#judgedUntil = start + seconds
       const rows = packed === undefined ? [] : unpackRows(packed).filter(isJudged)
-      if (rows.length > 0)
-        this.#judge ??= new WorkJudge(start, { boundsMemory: true, reportsRareFailures: true })
+      if (rows.length > 0) this.#judge ??= new WorkJudge(start)
       const judge = this.#judge
       if (judge === undefined) continue
       for (const change of changes)

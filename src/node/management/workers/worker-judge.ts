@@ -24,11 +24,6 @@ import type { WorkerSource } from './worker-source.ts'
 import { WorkerTraces } from './worker-traces.ts'
 import { WorkersClock } from './workers-clock.ts'
 
-export interface WorkerJudgeOptions {
-  /** Without this, only the records of calls are judged. */
-  readonly judgesWorkerHistory: boolean
-}
-
 /** An acknowledgement can be taken back for this long before its level is accepted. */
 const ACCEPT_AFTER_SECONDS = 30
 const WORKERS_MAX = 50
@@ -37,7 +32,6 @@ const SHOWN_CALLS = 30
 export class WorkerJudge {
   readonly #env: Pick<Env, 'clock' | 'log'>
   readonly #place: Place
-  readonly #options: WorkerJudgeOptions
   readonly #clock = new WorkersClock()
   readonly #known = new KnownWorkers()
   readonly #degradations: WorkerDegradations
@@ -47,12 +41,7 @@ export class WorkerJudge {
   /** It never rejects. */
   #refreshed: Promise<unknown> = Promise.resolve()
 
-  constructor(
-    env: Pick<Env, 'clock' | 'log'>,
-    place: Place,
-    options: WorkerJudgeOptions = { judgesWorkerHistory: true },
-  ) {
-    this.#options = options
+  constructor(env: Pick<Env, 'clock' | 'log'>, place: Place) {
     this.#env = env
     this.#place = place
     this.#degradations = new WorkerDegradations(env, place)
@@ -114,8 +103,7 @@ export class WorkerJudge {
     const now = this.#clock.likely(readAt)
     this.#known.add(calls, now)
     this.#workers = this.#known.list().slice(0, WORKERS_MAX)
-    if (this.#options.judgesWorkerHistory)
-      await this.#degradations.catchUp(source.history, this.#workers, this.#clock.reached(readAt))
+    await this.#degradations.catchUp(source.history, this.#workers, this.#clock.reached(readAt))
     const ofCalls = new Map<Worker, Finding[]>()
     for (const worker of this.#workers)
       ofCalls.set(worker, await this.#judgeCalls(worker, source, now))
@@ -123,8 +111,7 @@ export class WorkerJudge {
     const measured = await this.#traces.attach([...this.#degradations.findings().keys()], source)
     const log = this.#env.log.scope('queue')
     const judgement = { detectors: this.#degradations, log, now, place: this.#place, source }
-    const judged = this.#options.judgesWorkerHistory ? this.#workers : []
-    const ofQueues = await findQueueFaults(judged, judgement)
+    const ofQueues = await findQueueFaults(this.#workers, judgement)
     return [...[...ofCalls.values()].flat(), ...measured, ...ofQueues].map(graded)
   }
 

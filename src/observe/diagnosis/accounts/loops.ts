@@ -23,7 +23,7 @@ export interface Loop {
 
 /** Each unit that may have begun lately must have had this many times its usual children. */
 const REPEATS_FACTOR = 4
-/** The operation of the entries of `idleSteps`. Older releases keep it as an empty line. */
+/** The operation of the entries of `idleSteps`. */
 const IDLE = 'idle'
 
 export function loopIn(books: Books, operation: string | undefined): Loop | undefined {

@@ -23,9 +23,7 @@ import { type Alert, headlineOf, type Problem } from '../../../core/wire/index.t
 import { type AlertFeed, type AlertSubscriber, createAlertFeed } from './feed.ts'
 
 const HISTORY_MAX = 1_000
-/**
- * These problems are shown by the alerts of their thresholds, under the ids of earlier releases.
- */
+/** These problems are shown by the alerts of their thresholds. */
 const THRESHOLD_CODES: ReadonlySet<string> = new Set(['alert_active', 'peer_vanished'])
 
 type Entry = { -readonly [K in keyof AlertHistoryRecord]: AlertHistoryRecord[K] }

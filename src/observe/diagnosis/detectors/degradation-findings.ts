@@ -51,8 +51,6 @@ export interface FabricNames {
   readonly nodeId: string
   /** The servers of the nodes' database, under the names that their queries are measured by. */
   readonly databaseServers?: readonly string[]
-  /** The ids of the nodes up to release 0.5.0, which do not say what their work has waited for. */
-  readonly nodesWithoutChildren?: ReadonlySet<string>
   /** Returns what kind of server has this address, such as `Redis`, if that is known. */
   productAt?(address: string): string | undefined
   nodeIdOf(name: string): string | undefined
@@ -221,7 +219,6 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
       clusterId,
       nodeIdOf: (name) => names.nodeIdOf(name),
       nodes,
-      nodesWithoutChildren: names.nodesWithoutChildren,
       isOwnDatabase: series.kind === 'dependency' && databaseServers.includes(series.name),
       similarTopic: similar,
       hasSurged: coinciding?.symptom === 'surged',

@@ -30,13 +30,12 @@ function play(bench: Bench, outcomes: string, intervals: () => number): string[]
   })
 }
 
-const withFlag = () => new Bench({ reportsRareFailures: true })
 const OUTAGE = 'critical pay.test'
 
 it.each([1, 3, 30, 90, 360].flatMap((pause) => [0, 5, 40].map((past) => [pause, past])))(
   'reports one request in %i intervals, after %i good ones, from its third failure to its repair',
   (pause, past) => {
-    const bench = withFlag()
+    const bench = new Bench()
     bench.run(2, [row('route', 'POST /checkout', timed(1, 9), { node: 'a' })])
     const seen = play(bench, `${'.'.repeat(past)}FFFFFF..`, () => pause)
     expect(seen.slice(0, past + 2).join('')).toBe('')
@@ -48,34 +47,30 @@ it.each([1, 3, 30, 90, 360].flatMap((pause) => [0, 5, 40].map((past) => [pause, 
 it.each([1, 2, 3, 4, 5])('keeps that problem while requests come at random: seed %i', (seed) => {
   const random = createSeededRandom(`pauses ${seed}`, () => 0)
   const pause = () => 1 + Math.floor(-90 * Math.log(1 - random.int(2 ** 30) / 2 ** 30))
-  const seen = play(withFlag(), `${'.'.repeat(20)}${'F'.repeat(20)}`, pause)
+  const seen = play(new Bench(), `${'.'.repeat(20)}${'F'.repeat(20)}`, pause)
   expect(seen.slice(22)).toEqual(Array(18).fill(OUTAGE))
 })
 
 it('keeps the streak when another node takes over the work', () => {
-  const bench = withFlag()
+  const bench = new Bench()
   play(bench, '......FF', () => 90)
   bench.handOver()
   expect(play(bench, 'FF', () => 90)).toEqual([OUTAGE, OUTAGE])
 })
 
-it('waits for more failures without the flag', () => {
-  expect(play(new Bench(), '......FFFFF', () => 90).join('')).toBe('')
-})
-
 it('does not report a streak that the usual failures make likely', () => {
-  expect(play(withFlag(), `${'...F'.repeat(15)}.FFFF..`, () => 30).join('')).toBe('')
+  expect(play(new Bench(), `${'...F'.repeat(15)}.FFFF..`, () => 30).join('')).toBe('')
 })
 
 it('does not report the requests that one hiccup has met', () => {
-  const bench = withFlag()
+  const bench = new Bench()
   play(bench, '......', () => 90)
   bench.run(1, checkout(true, 4))
   expect(bench.run(30, [])).toEqual([])
 })
 
 it('does not report a few failed attempts of work that then succeeds', () => {
-  const bench = withFlag()
+  const bench = new Bench()
   expect(bench.run(4, checkout(true).slice(1))).toEqual([])
   expect(bench.found).toMatchObject([{ isStreak: true }])
 })

@@ -138,15 +138,6 @@ describe('a cause', () => {
     ])
   })
 
-  it('is found by the label of its caller if the nodes send no children', () => {
-    const bench = new Bench()
-    bench.names = { ...bench.names, nodesWithoutChildren: new Set(['ws://api-1']) }
-    bench.run(6, withDatabase(9), { children: [] })
-    expect(bench.run(7, withDatabase(900), { children: [] })).toEqual([
-      expect.stringMatching(/^Requests to db.test take/),
-    ])
-  })
-
   it('may be a refusal at the door', () => {
     const program = '(user)'
     const errors = { x: { count: 30, example: 'bad signature' } }

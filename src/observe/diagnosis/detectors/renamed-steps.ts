@@ -10,7 +10,7 @@ import type { Ledger } from '../accounts/ledger.ts'
 import { type Books, linesIn, per } from '../accounts/sheet.ts'
 import { changeOf } from '../accounts/time.ts'
 
-/** The operation of that entry. Older releases keep it as an empty line. */
+/** The operation of that entry. */
 export const RENAMED = 'renamed'
 
 const ROLLOUT_SECONDS = 600

@@ -112,7 +112,7 @@ export class SlicedSeries {
     for (const { cell } of rows) this.#noteMeasures(cell)
     const comparable = this.#comparable(rows, divided)
     // Among many slices, a few failures in a row would be chance.
-    const ofPart = conditions.judgesStreaks ? { ...conditions, judgesStreaks: false } : conditions
+    const ofPart = { ...conditions, judgesStreaks: false }
     for (const [slice, own] of divided) {
       const isOwnYardstick =
         slice.scope !== undefined && isRequester(slice.scope.label, this.series)

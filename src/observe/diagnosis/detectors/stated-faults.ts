@@ -44,7 +44,6 @@ import { shareOfChild, sharesOf } from './shares.ts'
 export interface FaultContext extends Places {
   /** The ids of the nodes on which the affected work ran. */
   readonly nodes: readonly string[]
-  readonly nodesWithoutChildren: ReadonlySet<string> | undefined
   /** Whether the subject is a server that is also the nodes' database. */
   readonly isOwnDatabase: boolean
   readonly similarTopic: string | undefined
@@ -89,7 +88,7 @@ export function statedFaults(
     asWork(degradation, context),
     toRules(degradation, context, hasChild),
     atDoor(degradation),
-    withoutAccount(degradation, context),
+    toCallers(degradation),
     ...(loops ? [asLoop(degradation)] : []),
   ]
   return {
@@ -241,26 +240,12 @@ function isUnauthorized({ error = '', series, symptom }: Degradation): boolean {
   return series.kind === 'dependency' && symptom === 'failures' && error.includes('HTTP 401')
 }
 
-/**
- * Nodes of release 0.5.0 send no children, and hand over no ledger. The label `caller` is then all
- * that links a child to the work that waits for it.
- */
-function withoutAccount(degradation: Degradation, context: FaultContext): Links {
-  const { nodes, nodesWithoutChildren: older = new Set() } = context
-  const { books, isNested, series } = degradation
-  const effect = effectOf(degradation)
-  if (effect !== 'slow' && effect !== 'waiting' && effect !== 'failing')
-    return { causes: [], effects: [] }
-  const state = effect === 'failing' ? effect : 'slow'
-  const isAwaited = !['handle', 'deliver', 'hold'].includes(series.operation ?? '')
-  const callers = isAwaited ? affectedValues(degradation, 'caller') : []
-  // Only the row of a call names the node on which its code has run.
-  const isOlder = series.kind === 'call' ? nodes.some((id) => older.has(id)) : older.size > 0
-  const hasAccount = books?.now.lines.some(({ line }) => line.isChild)
-  return {
-    causes: callers.map((caller) => faults.nested(state, { caller })),
-    effects: when(isOlder && !hasAccount && isNested !== false, faults.nested(state, series)),
-  }
+/** Names the work that waits for failing operations, which doctor/leads.ts reads. */
+function toCallers(degradation: Degradation): Links {
+  const isAwaited = !['handle', 'deliver', 'hold'].includes(degradation.series.operation ?? '')
+  const callers =
+    isAwaited && effectOf(degradation) === 'failing' ? affectedValues(degradation, 'caller') : []
+  return { causes: callers.map((caller) => faults.childFailing({ caller })), effects: [] }
 }
 
 /** Says whether the work starts much less or much more other work than it used to. */
@@ -347,7 +332,6 @@ function toRules(degradation: Degradation, context: FaultContext, hasChild: bool
     const isDeadline = symptom === 'abandoned' && scope !== undefined
     return {
       causes: [
-        faults.callsDegraded(name),
         ...when(isDeadline, faults.deadlineTooShort(name)),
         ...when(isTraced && isTrouble, faults.callsTraced(state, name)),
       ],
@@ -373,13 +357,11 @@ function toRulesOfQueue(
   // No rule knows why messages have grown.
   if (queue === undefined || effect === 'larger') return { causes: [], effects: [] }
   const isInHandler = kind !== 'run' && series.operation === 'handle' && isOwnFault(effect)
-  const isPiling = effect === 'waiting' || effect === 'surged' || degradation.flood !== undefined
   const isBacklog = effect === 'waiting' || effect === 'stopped' || symptom === 'refused'
   const isOfWorkers = kind === 'run' ? degradation.ignoredSignal === undefined : !isInHandler
   const isOfQueue = kind === 'message' && (series.operation === 'handle' || isBacklog)
   return {
     causes: [
-      ...when(isInHandler || isPiling, faults.consumersDegraded(clusterId, queue)),
       ...when((isInHandler || hasChild) && isTraced, faults.handlerTraced(state, clusterId, queue)),
       ...when(isMostlyRetrying(degradation), faults.mostlyRetrying(clusterId, queue)),
       ...when(isInHandler || symptom === 'age', faults.awaited(jobWaitReason(queue))),

@@ -9,7 +9,7 @@
  * bounded resources.
  */
 
-import { callerLabel, type DefaultFlags } from '../../../core/base/index.ts'
+import { callerLabel } from '../../../core/base/index.ts'
 import { severityOf, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
   OPEN_WORK,
@@ -84,8 +84,7 @@ export class WorkJudge {
   readonly #waits = new Map<string, number>()
   /** The accounts of the watched subjects, by `KIND:NAME`. */
   readonly #ledgers = new Map<string, Ledger>()
-  readonly #judgesStreaks: boolean
-  readonly #budget: SeriesBudget | undefined
+  readonly #budget = new SeriesBudget()
   /** The degradations of the latest interval, by their symptom and series. */
   #latest = new Map<string, Degradation>()
   #changes: WorkChange[] = []
@@ -97,12 +96,7 @@ export class WorkJudge {
   #overflows = 0
 
   /** @param now Unix seconds. */
-  constructor(
-    now: number,
-    flags?: Partial<Pick<DefaultFlags, 'boundsMemory' | 'reportsRareFailures'>>,
-  ) {
-    this.#budget = flags?.boundsMemory ? new SeriesBudget() : undefined
-    this.#judgesStreaks = flags?.reportsRareFailures ?? false
+  constructor(now: number) {
     this.#watchedSince = now
   }
 
@@ -151,7 +145,7 @@ export class WorkJudge {
       (change) => isStart(change) && start - change.at < WARM_SECONDS,
     )
     const past = { changes: this.#changes, hasLeft }
-    const hasRoom = this.#slices < SLICES_MAX && !this.#budget?.isFull
+    const hasRoom = this.#slices < SLICES_MAX && !this.#budget.isFull
     const found: Degradation[] = []
     const hasBursts = this.#hasBursts
     this.#slices = 0
@@ -162,7 +156,7 @@ export class WorkJudge {
       const conditions = {
         evidenceNeeded: needed,
         watchedIntervals,
-        judgesStreaks: this.#judgesStreaks,
+        judgesStreaks: true,
         isInBatches: interval.isOfWorkers === true && watch.series.kind === 'run',
         hasRoom,
         hasBursts,
@@ -187,7 +181,7 @@ export class WorkJudge {
       this.#hasBursts ||= watch.hasBursts
     }
     const degradations = this.#withAccounts(found, start)
-    for (const series of this.#budget?.excess(this.#watchesWithLedgers()) ?? []) this.forget(series)
+    for (const series of this.#budget.excess(this.#watchesWithLedgers())) this.forget(series)
     return degradations
   }
 
@@ -410,7 +404,7 @@ export class WorkJudge {
   }
 
   get #isFull(): boolean {
-    return this.#watches.size >= SERIES_MAX || this.#budget?.isFull === true
+    return this.#watches.size >= SERIES_MAX || this.#budget.isFull
   }
 
   #isOverQuota({ kind }: Series): boolean {

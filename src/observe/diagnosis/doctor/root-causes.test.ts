@@ -102,8 +102,8 @@ describe('a fault explains another one', () => {
 
   it('and is as severe as a figure about the same function', () => {
     const subjects = [{ kind: 'function', id: 'quote', text: 'quote' }] as const
-    const failing = finding('work_failing', { subjects, causes: [faults.callsDegraded('quote')] })
-    const effects = [faults.callsDegraded('quote')]
+    const failing = finding('work_failing', { subjects, causes: [faults.callsFailing('quote')] })
+    const effects = [faults.callsFailing('quote')]
     const rate = finding('alert_active', { severity: 'critical', subjects, effects })
     expect(
       rootCauses([rate, failing]).map(({ finding }) => [finding.code, finding.severity]),

@@ -16,7 +16,6 @@ import {
   DELAYED_CASES,
   type Examination,
   faults,
-  particularsOf,
   type Refused,
   type Rule,
   refusalLine,
@@ -138,7 +137,7 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
 
 /** Describes what has become of the function that the callers ask for, if a node has had it. */
 function replacementOf({ by, refusal }: Refused) {
-  const { former_node: from, former_version: former, node, version } = particularsOf(refusal)
+  const { former_node: from, former_version: former, node, version } = refusal.particulars ?? {}
   if (!from || !node) return undefined
   const isInPlace = from === node
   const otherNodes = [...new Set([from, node])].filter((id) => id !== by.node_id)
@@ -179,7 +178,7 @@ function refusedFor(exam: Examination, reason: string, { maybeSlip }: CallFault)
       const isSlip = maybeSlip && (askedInAll.get(refusal.subject) ?? 0) < ASKED_TIMES
       const times = timesRefused(exam, { by, refusal }) === 1 ? 'once' : 'twice'
       const asked = isSlip ? `was asked ${times}` : 'is asked'
-      const { former_node: former, node } = particularsOf(refusal)
+      const { former_node: former, node } = refusal.particulars ?? {}
       const elsewhere = former === node ? undefined : former
       const last = refusal.reason === 'gone' ? node : elsewhere
       return { by, refusal, isSlip, asked, gone: last ? [last] : [] }

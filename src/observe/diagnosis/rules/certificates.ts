@@ -8,7 +8,6 @@ import {
   CERTIFICATE_NOTICE_SECONDS,
   CERTIFICATE_URGENT_SECONDS,
   commands,
-  dialFailureOf,
   duration,
   type Examination,
   faults,
@@ -87,7 +86,7 @@ function inDays(seconds: number): string {
 export function certificateProblemIn(
   dial: PeerDialFacts,
 ): { readonly summary: string; readonly remedy: string } | undefined {
-  const code = dialFailureOf(dial)?.tls_code
+  const code = dial.failure?.tls_code
   if (code === undefined) return undefined
   if (code === 'CERT_HAS_EXPIRED')
     return {

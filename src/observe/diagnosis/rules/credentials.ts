@@ -7,10 +7,8 @@ import type { PeerDialFacts } from '../../../core/telemetry/index.ts'
 import {
   ASKED_TIMES,
   commands,
-  dialFailureOf,
   type Examination,
   faults,
-  particularsOf,
   refusalLine,
   rule,
   subjects,
@@ -50,7 +48,7 @@ function remedyFor(node: string, peer: string): string {
 }
 
 export function isCredentialRefused(dial: PeerDialFacts): boolean {
-  return dialFailureOf(dial)?.code === 'credential'
+  return dial.failure?.code === 'credential'
 }
 
 /**
@@ -61,7 +59,7 @@ export const nodeRefused = rule({
   code: 'peer_refused',
   find: (exam: Examination) =>
     exam.refusals('connection').flatMap((refused) => {
-      const { name, node } = particularsOf(refused.refusal)
+      const { name, node } = refused.refusal.particulars ?? {}
       if (node === undefined || refused.refusal.count < ASKED_TIMES) return []
       const isIn = exam.sightings.get(node)?.some(({ peer }) => peer.linked) === true
       return isIn ? [] : [{ ...refused, node, called: name === undefined ? '' : ` ('${name}')` }]
@@ -88,7 +86,7 @@ export const pythonNodeRefused = rule({
   find: (exam: Examination) =>
     exam.refusals('connection').flatMap((refused) => {
       const { count, reason, subject: address } = refused.refusal
-      const isNamed = particularsOf(refused.refusal).node !== undefined
+      const isNamed = refused.refusal.particulars?.node !== undefined
       if (reason !== 'credential_missing' || count < ASKED_TIMES || isNamed) return []
       return refused.by.peers
         .filter(({ link }) => link?.is_python === true && link.direction === 'dialed')

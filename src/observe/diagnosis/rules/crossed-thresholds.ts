@@ -109,7 +109,6 @@ function effectsOf({ alert, by }: Crossed): Fault[] {
     return contributor.queues
       .filter(({ share }) => share >= 0.5)
       .map(({ queue }) => faults.deadLettersIn(by.cluster_id, queue))
-  if (contributor?.system === 'queue') return [faults.deadLetters(node)]
   if (contributor?.function === undefined) return []
   const needed = contributor.nodes ?? []
   const calls = { kind: 'call', name: contributor.function } as const
@@ -126,7 +125,6 @@ function effectsOf({ alert, by }: Crossed): Fault[] {
     faults.callsFailing(contributor.function),
     ending === 'slow' ? faults.timingOut(calls) : faults.failing(calls),
     ...(ending === 'error' ? [] : [faults.delayed(calls)]),
-    faults.callsDegraded(contributor.function),
     ...needed.flatMap((id) => [faults.nodeUnavailable(id), faults.linkBroken(node, id)]),
     ...(contributor.is_storage ? [faults.storageFailing(node)] : []),
     ...(hasWaited && ending !== 'error' ? [faults.waitingForPeers(node)] : []),

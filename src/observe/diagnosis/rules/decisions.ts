@@ -12,7 +12,6 @@ import {
   type Finding,
   faults,
   pair,
-  particularsOf,
   type Refusal,
   type RefusalKind,
   type Refused,
@@ -30,14 +29,6 @@ interface Decided extends Refused, DecisionWords {
 }
 
 type About = Pick<Finding, 'causes' | 'command' | 'subject' | 'subjects' | 'summary'>
-
-/**
- * The ledger has these names for some reasons, because the doctors of earlier releases read them.
- */
-const EARLIER_REASONS: Readonly<Record<string, string>> = {
-  'call namespace_policy': 'namespace_denied',
-  'peer rate_limited': 'too_many_connections',
-}
 
 export const refusedWork: Rule = {
   code: 'policy_blocks_function',
@@ -110,10 +101,12 @@ export function currentRefusals(
 /** Returns undefined if the refusal is not the decision of a setting or an action. */
 export function decidedOf({ by, refusal }: Refused): Decided | undefined {
   const { detail, kind } = refusal
-  const { cluster, code, node: named } = particularsOf(refusal)
+  const { cluster, code, node: named } = refusal.particulars ?? {}
   // The node that an announcement or a link names is the one that was refused.
   const node = kind === 'peer' || kind === 'announcement' ? by.node_id : (named ?? by.node_id)
-  const reason = code ?? earlierReasonOf({ by, refusal })
+  // For a link, `rate_limited` is the limit on connections, and not that on calls.
+  const isCrowded = kind === 'peer' && refusal.reason === 'rate_limited'
+  const reason = code ?? (isCrowded ? 'too_many_connections' : refusal.reason)
   if (kind === 'remote_call' && named === undefined && detail !== '') return undefined
   const isOfCluster = kind === 'announcement' || refusal.reason === 'federation'
   const decision = { reason, node, cluster: isOfCluster ? refusal.subject : cluster }
@@ -122,15 +115,6 @@ export function decidedOf({ by, refusal }: Refused): Decided | undefined {
   const action = replaced?.find((one) => one.setting === setting)?.action
   const words = decisionWords({ ...decision, action })
   return words && { by, refusal, node, ...words }
-}
-
-function earlierReasonOf({ by, refusal: { detail, kind, reason } }: Refused): string {
-  if (kind === 'call' && reason === 'policy')
-    return detail.startsWith('function_not_allowed') ? 'function_not_allowed' : 'function_blocked'
-  if (reason !== 'federation') return EARLIER_REASONS[`${kind} ${reason}`] ?? reason
-  return by.settings.federation_mode === 'strict_isolation'
-    ? 'strict_isolation'
-    : 'cluster_not_listed'
 }
 
 function findingOf(decided: Decided, about: About): Finding {
@@ -152,7 +136,7 @@ function findingOf(decided: Decided, about: About): Finding {
 }
 
 function workOf({ refusal }: Refused): string {
-  return particularsOf(refusal).work ?? refusal.subject
+  return refusal.particulars?.work ?? refusal.subject
 }
 
 function aboutWork(decided: Decided, exam: Examination): About {
@@ -175,7 +159,7 @@ function aboutWork(decided: Decided, exam: Examination): About {
       command: commands.explainTopic(name),
       causes: topicFaults(refusal),
     }
-  if (name === particularsOf(refusal).cluster)
+  if (name === refusal.particulars?.cluster)
     return {
       subject: name,
       summary: refuses('publications and queue messages'),
@@ -193,7 +177,7 @@ function aboutWork(decided: Decided, exam: Examination): About {
 
 /** A topic is measured under its name, or with a wildcard in place of its ids. */
 export function topicFaults(refusal: Refusal): Fault[] {
-  return [...new Set([refusal.subject, particularsOf(refusal).work ?? refusal.subject])].flatMap(
+  return [...new Set([refusal.subject, refusal.particulars?.work ?? refusal.subject])].flatMap(
     (name) => [faults.unheard({ kind: 'publication', name }), faults.undelivered(name)],
   )
 }
@@ -217,9 +201,8 @@ function callFaults(name: string): Fault[] {
 
 /** A federation's refusal holds for all nodes of a cluster, so each pair of clusters has one. */
 function aboutLink({ by, cause, refusal }: Decided): About {
-  const { detail, reason, subject } = refusal
-  // Nodes up to release 0.7.0 name the refused node only at the beginning of the detail.
-  const peer = particularsOf(refusal).node ?? detail.split(': ', 1)[0] ?? subject
+  const { particulars, reason, subject } = refusal
+  const peer = particulars?.node ?? subject
   if (reason !== 'federation')
     return {
       subject,

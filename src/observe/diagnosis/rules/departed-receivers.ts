@@ -11,7 +11,6 @@ import {
   type Fault,
   faults,
   type NodeFacts,
-  particularsOf,
   type Refused,
   rule,
   subjects,
@@ -34,7 +33,7 @@ const NEWS_SECONDS = 300
 
 function missedIn(exam: Examination, ...kinds: ('delivery' | 'send')[]): Missed[] {
   return exam.refusals(...kinds).flatMap((refused) => {
-    const { cluster, node: last } = particularsOf(refused.refusal)
+    const { cluster, node: last } = refused.refusal.particulars ?? {}
     if (refused.refusal.reason !== 'gone' || last === undefined || cluster === undefined) return []
     const isBack = exam.node(last) !== undefined
     return isBack || timesRefused(exam, refused) < ASKED_TIMES
@@ -94,6 +93,6 @@ export const subscriberLeft = rule({
   subjects: ({ last, refusal }) => [subjects.node(last), subjects.topic(refusal.subject)],
   remedy: (missed) =>
     `If they are still needed, start ${missed.last} again, or subscribe on another node. ${askAbsentNode(missed.last)}`,
-  command: ({ refusal }) => commands.explainTopic(particularsOf(refusal).work ?? refusal.subject),
+  command: ({ refusal }) => commands.explainTopic(refusal.particulars?.work ?? refusal.subject),
   causes: ({ refusal }) => topicFaults(refusal),
 })

@@ -12,7 +12,6 @@ import {
   commands,
   DIAL_FAILURES,
   DIALED_AGAIN_SECONDS,
-  dialFailureOf,
   faults,
   pair,
   rule,
@@ -69,7 +68,7 @@ function lastError({ last_error }: PeerDialFacts): string {
  * to blame.
  */
 function lacksDescriptors(dial: PeerDialFacts): boolean {
-  return dialFailureOf(dial)?.code === 'no_descriptors'
+  return dial.failure?.code === 'no_descriptors'
 }
 
 function remedyOfFailure(by: NodeFacts, dial: PeerDialFacts): string | undefined {

@@ -24,7 +24,7 @@ interface LinkBreakWords {
 
 /** The end that has not closed the link may have seen only a reset, so any known reason counts. */
 export function linkBreakWords(breaks: readonly LinkBreak[]): LinkBreakWords {
-  const endedBy = (code: number) => breaks.filter(({ link }) => codeOf(link) === code)
+  const endedBy = (code: number) => breaks.filter(({ link }) => link.last_disconnect_code === code)
   const [oversized] = endedBy(CLOSE_TOO_BIG)
   if (oversized !== undefined) return sizeWords(oversized, breaks)
   const [unread] = endedBy(CLOSE_TRY_AGAIN_LATER)
@@ -45,11 +45,6 @@ export function linkBreakWords(breaks: readonly LinkBreak[]): LinkBreakWords {
   }
 }
 
-/** A node of release 0.7.0 or earlier reports no code. */
-function codeOf({ last_disconnect_code: code, last_disconnect_reason: reason }: PeerLinkFacts) {
-  return code ?? (reason?.startsWith('Message too large') ? CLOSE_TOO_BIG : undefined)
-}
-
 function sizeWords({ by, link, peer }: LinkBreak, breaks: readonly LinkBreak[]): LinkBreakWords {
   const bytes = SIZE_LIMIT_TEXT.read(link.last_disconnect_reason ?? '')
   const limit = bytes === undefined ? 'size limit' : `limit of ${bytes} bytes`
@@ -65,7 +60,7 @@ function sizeWords({ by, link, peer }: LinkBreak, breaks: readonly LinkBreak[]):
     remedy:
       owner === peer && link.is_python
         ? `Send smaller messages to ${peer}, because a Python node has a fixed limit.`
-        : `Send smaller messages, or raise peer_message_bytes_max on ${owner}. Such a message breaks the link only if one end is a Python node or of an older release.`,
+        : `Send smaller messages, or raise peer_message_bytes_max on ${owner}. Such a message breaks the link only if one end is a Python node.`,
     isOwnDoing: true,
   }
 }

@@ -55,8 +55,8 @@ const unwantedSeeds = rule({
 /** A node keeps nothing about a peer whose cluster it has refused, apart from that refusal. */
 function refusedClusterOf({ refusals }: NodeFacts, peer: string): string | undefined {
   return refusals.find(
-    ({ detail, kind, reason }) =>
-      kind === 'peer' && reason === 'federation' && detail.startsWith(`${peer}: `),
+    ({ kind, particulars, reason }) =>
+      kind === 'peer' && reason === 'federation' && particulars?.node === peer,
   )?.subject
 }
 

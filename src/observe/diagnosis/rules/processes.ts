@@ -217,7 +217,7 @@ function isOver({ by, stalls }: StalledNode): boolean {
   return by.wall_clock - last > Math.max(STALL_OVER_SECONDS, STALL_OVER_PAUSES * pause)
 }
 
-/** No operation can have lost more. Nodes after release 0.7.0 go by the overlap with `acted`. */
+/** No operation can have lost more than this to the stalls. */
 function stalledMs({ stalls }: StalledNode): number {
   return stalls.reduce((sum, { ms }) => sum + ms, 0)
 }

@@ -23,7 +23,6 @@ import {
   isKeptOut,
   KEY_EXPIRY_NOTICE_SECONDS,
   pair,
-  particularsOf,
   type Refused,
   reasonWords,
   refusalColumns,
@@ -305,7 +304,7 @@ function unansweredQueues(exam: Examination, by: NodeFacts, cluster: string): st
   return exam
     .refusals('send')
     .filter((one) => one.by === by && one.refusal.reason === 'unanswered')
-    .flatMap(({ refusal }) => (particularsOf(refusal).cluster === cluster ? refusal.subject : []))
+    .flatMap(({ refusal }) => (refusal.particulars?.cluster === cluster ? refusal.subject : []))
 }
 
 /** Returns the faults with which other rules say more about the same hop. */
@@ -429,7 +428,7 @@ function effectsOfClocks(
         by === node && refusal.subject === cluster && refusal.reason === 'future_timestamp',
     )
     .flatMap(({ refusal }) => {
-      const sender = particularsOf(refusal).node
+      const sender = refusal.particulars?.node
       return sender === undefined ? [] : faults.clockWrong(sender)
     })
 }
@@ -538,7 +537,7 @@ const keyExpiring = rule({
  */
 function hasValidKeyAgain({ keys }: NodeFacts, refusal: Refusal): boolean {
   return (
-    particularsOf(refusal).code === 'keys_lapsed' &&
+    refusal.particulars?.code === 'keys_lapsed' &&
     keys?.clusters.some(
       ({ cluster_id, standing }) => cluster_id === refusal.subject && standing === 'active',
     ) === true
@@ -559,7 +558,7 @@ const signatureRefused = rule({
     `Node ${by.node_id} rejects the routes of cluster ${refusal.subject}: it cannot verify their signature.`,
   subjects: ({ by, refusal }) => [subjects.node(by.node_id), subjects.cluster(refusal.subject)],
   remedy: ({ by, refusal, refusal: { subject: cluster } }) =>
-    `Give ${by.node_id} the public key cluster ${cluster} signs with (fabric_route_key_registry), or have ${cluster} sign (fabric_route_signer).${particularsOf(refusal).code === 'unsigned' ? ` To accept unsigned routes, change fabric_route_security_config of ${by.node_id}.` : ''}`,
+    `Give ${by.node_id} the public key cluster ${cluster} signs with (fabric_route_key_registry), or have ${cluster} sign (fabric_route_signer).${refusal.particulars?.code === 'unsigned' ? ` To accept unsigned routes, change fabric_route_security_config of ${by.node_id}.` : ''}`,
   command: ({ refusal }) => commands.explainRoute(refusal.subject),
   causes: ({ refusal }) => [faults.routeMissing(refusal.subject)],
   effects: ({ refusal }) => [faults.signatureInvalid(refusal.subject)],

@@ -282,9 +282,7 @@ export class Actors {
     const { isValid, name, role } = holder
     return {
       name,
-      // `monitoring_token` reports the role `operator`, as in release 0.2.0, because applications
-      // may check for that value. Its permissions are still those of an admin.
-      role: holder === OPERATORS ? 'operator' : role,
+      role,
       permissions: this.#permissions[role],
       csrfToken: null,
       key: `${name} ${address}`,

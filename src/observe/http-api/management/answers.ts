@@ -43,9 +43,7 @@ const COMPRESSION_SIZE_MIN = 1_400
 const THREAD_SIZE_MIN = 256_000
 /**
  * The supported encodings in order of preference. Each uses the parameters that compress the node
- * list fastest, and a small window also uses the least memory. The zlib functions are looked up
- * lazily: an outdated Node.js has only one of them, and must still get far enough to report that it
- * is too old.
+ * list fastest, and a small window also uses the least memory.
  */
 const ENCODINGS = [
   {

@@ -84,15 +84,8 @@ export interface ManagementOptions
 const FAILURE_LOG_INTERVAL_MS = 60_000
 const READ_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS'])
 const EVENTS_PATH = '/events'
-/**
- * The additional permissions that are granted when changes are enabled. `drain` is included because
- * applications written for release 0.2.0 check for it before they drain a node.
- */
-const CHANGE_PERMISSIONS: readonly (ActionPermission | 'drain')[] = [
-  'operate',
-  'administer',
-  'drain',
-]
+/** The additional permissions that are granted when changes are enabled. */
+const CHANGE_PERMISSIONS: readonly ActionPermission[] = ['operate', 'administer']
 
 /**
  * Registers the management API and the dashboard.

@@ -18,15 +18,15 @@ export interface TimeRange {
   readonly until: number
 }
 
-/** Programs may not expect newer kinds of work, so they get them only on request. */
-export interface NewerWork {
-  /** Includes the kinds and operations that release 0.5.0 has added. */
+/** The work that an answer includes only on request. */
+export interface FurtherWork {
+  /** Includes open work, runs, dependencies, admissions, the database and resources. */
   readonly all?: boolean | undefined
   readonly routes?: boolean | undefined
 }
 
 /** Selects the work that matches all the members that are given. */
-export interface WorkFilter extends NewerWork {
+export interface WorkFilter extends FurtherWork {
   readonly kind?: WorkKind | undefined
   readonly name?: string | undefined
   readonly cluster?: string | undefined
@@ -38,7 +38,7 @@ export interface WorkFilter extends NewerWork {
 export interface WorkViews {
   summaries(filter: WorkFilter, range: TimeRange, by?: WorkSplit): Answer<'/work'>
   series(filter: WorkFilter, range: TimeRange, by?: WorkSplit): Answer<'/work/series'>
-  graph(range: TimeRange, newer?: NewerWork): Answer<'/work/graph'>
+  graph(range: TimeRange, further?: FurtherWork): Answer<'/work/graph'>
   /** @param withPrivate Whether the reader may see settings and the actions of operators. */
   changes(range: TimeRange, withPrivate: boolean): Answer<'/work/changes'>
   /**
@@ -58,5 +58,5 @@ export interface WorkViews {
     refusedWith?: string,
   ): Promise<CaseComparison>
   resources(): Answer<'/work/resources'>
-  moment(range: TimeRange, withPrivate: boolean, newer?: NewerWork): Answer<'/work/moment'>
+  moment(range: TimeRange, withPrivate: boolean, further?: FurtherWork): Answer<'/work/moment'>
 }

@@ -112,14 +112,9 @@ export function addDnsCommands(client: Command): void {
       }),
     )
 
-  for (const [name, description] of [
-    ['dns-list', 'List services of the fabric.'],
-    ['dns-describe', 'List services of the fabric. Deprecated: use mpreg client dns-list.'],
-  ] as const) {
-    asking(client.command(name), FILTERS)
-      .description(description)
-      .action((flags: Flags) => ask(flags, name.replace('-', '_'), given(FILTERS, flags)))
-  }
+  asking(client.command('dns-list'), FILTERS)
+    .description('List services of the fabric.')
+    .action((flags: Flags) => ask(flags, 'dns_list', given(FILTERS, flags)))
 
   client
     .command('dns-node-encode')

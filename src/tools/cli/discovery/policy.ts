@@ -51,21 +51,10 @@ export function addPolicyHistory(policy: Command): void {
 
 /**
  * Sends a rules file to the node and prints the answer.
- * @param switches Settings that override those in the file. If this argument is given, the file may
- *   also contain just a single rule.
  * @throws {CommandFailure} If the rules are invalid.
  */
-export function submitRules(
-  flags: Flags,
-  fun: string,
-  file: string,
-  switches?: JsonObject,
-): Promise<void> {
-  const request = {
-    ...requestIn(file, switches !== undefined),
-    ...switches,
-    ...given([actor], flags),
-  }
+function submitRules(flags: Flags, fun: string, file: string): Promise<void> {
+  const request = { ...requestIn(file), ...given([actor], flags) }
   return asked(flags, async (client) => {
     const answer = await client.callRaw({ timeoutMs: flags.timeout * 1000 }, fun, request)
     print(answer.text)
@@ -83,7 +72,7 @@ const MEMBERS = ['rules', 'enabled', 'default_allow', 'generated_at', 'rule_coun
  * missing, and would ignore unknown fields. In a file both are mistakes, so they are rejected here.
  * @throws {CommandFailure} If the file cannot be read or is malformed.
  */
-function requestIn(file: string, takesOneRule: boolean): JsonObject {
+function requestIn(file: string): JsonObject {
   let document: unknown
   try {
     document = parseJsonText(readTextFileSync(file))
@@ -97,7 +86,6 @@ function requestIn(file: string, takesOneRule: boolean): JsonObject {
     throw new CommandFailure(
       `Error: ${file} contains neither a list of rules nor an object with rules.`,
     )
-  if (takesOneRule && document.namespace !== undefined) return { rules: [document] }
   const { default_allow, enabled, rules } = document
   const unknown = Object.keys(document).filter((member) => !MEMBERS.includes(member))
   const problems = unknown.map((member) => {

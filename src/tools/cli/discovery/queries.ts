@@ -182,7 +182,7 @@ export function addQueryCommands(discovery: Command): void {
  * Makes the node's resolver reload all its data.
  * @throws {CommandFailure} If the node has no resolver.
  */
-export function resync(flags: Flags): Promise<void> {
+function resync(flags: Flags): Promise<void> {
   return asked(flags, async (client) => {
     const answer = await client.callRaw({ timeoutMs: flags.timeout * 1000 }, 'resolver_resync')
     print(answer.text)
@@ -211,7 +211,7 @@ export function asking(command: Command, fields: readonly Field[]): Command {
 const PARSERS: Record<NonNullable<Field['kind']>, (word: string, before: unknown) => unknown> = {
   list: (word, before) => collectNames(word, before as readonly string[] | undefined),
   count: positiveInteger,
-  // `cluster` is the older name of `zone`.
+  // The protocol takes `cluster` as a synonym for `zone`.
   scope: (word) => anyCase(scopes)(word.toLowerCase() === 'cluster' ? 'zone' : word),
   page(word) {
     // The node treats an invalid token as a request for the first page, so a script would read that

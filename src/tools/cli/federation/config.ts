@@ -41,7 +41,6 @@ import {
 
 interface DiscoverFlags extends FormatFlags {
   readonly config?: string
-  readonly output?: 'table' | 'json'
 }
 
 /** Thrown when a configuration still contains template placeholders. */
@@ -71,11 +70,8 @@ interface DeployFlags {
 export function declareDiscover(command: Command): void {
   command
     .option('-c, --config <file>', 'configuration file; default: MPREG_FEDERATION_CONFIG')
-    .addOption(
-      new Option('-o, --output <format>', 'older name of --format').choices(['table', 'json']),
-    )
     .addOption(formatOption('table'))
-    .action(async ({ config, format, output }: DiscoverFlags) => {
+    .action(async ({ config, format = 'table' }: DiscoverFlags) => {
       const path = config ?? environmentText('MPREG_FEDERATION_CONFIG')
       remark('🔍', 'Discovering fabric clusters...')
       const folder = path === undefined ? '.' : dirname(filePath(path))
@@ -86,7 +82,7 @@ export function declareDiscover(command: Command): void {
       for (const failure of failures) remark('⚠️', `Discovery back end skipped: ${failure}`)
       for (const cluster of omitted) remark('⚠️', `Cluster left out: ${cluster}`)
       if (clusters.length === 0) remark('⚠️', 'No clusters discovered')
-      printClusters(clusters, format ?? output ?? 'table')
+      printClusters(clusters, format)
     })
 }
 

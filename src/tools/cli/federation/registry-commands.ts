@@ -45,10 +45,6 @@ interface MetricsFlags extends ProbeFlags, FormatFlags {
   readonly cluster?: string
 }
 
-interface HealthFlags extends MetricsFlags {
-  readonly output?: 'report' | 'json'
-}
-
 /** The default timeout of a probe, long enough for a cluster anywhere in the world. */
 const PROBE_TIMEOUT_SECONDS = 5
 
@@ -130,17 +126,10 @@ export function declareTopology(command: Command): void {
 export function declareHealth(command: Command): void {
   withProbeOptions(command)
     .option('-c, --cluster <id>', 'show only this cluster')
-    .addOption(
-      new Option('-o, --output <format>', 'older form of --format').choices(['report', 'json']),
-    )
     .addOption(formatOption('table'))
-    .action(async (flags: HealthFlags) => {
+    .action(async (flags: MetricsFlags) => {
       const clusters = selected(readRegistry(registryPath(flags.registry)), flags.cluster)
-      await showHealth(
-        clusters,
-        flags,
-        flags.format ?? (flags.output === 'json' ? 'json' : 'table'),
-      )
+      await showHealth(clusters, flags, flags.format ?? 'table')
     })
 }
 

@@ -51,7 +51,7 @@ if (!development && !databaseUrl) throw new Error('Set DATABASE_URL, or pass --d
 
 async function main() {
   const node = await createNode(
-    { defaults: '0.8', development, databaseUrl, ...settingsFromEnvironment() },
+    { development, databaseUrl, ...settingsFromEnvironment() },
     { contract },
   )
   defineReport(node)
@@ -68,7 +68,6 @@ import { defineReport } from './report'
 
 export const worker = await connect({
   databaseUrl: process.env.DATABASE_URL,
-  defaults: '0.8',
   contract,
 })
 defineReport(worker)

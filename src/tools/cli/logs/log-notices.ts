@@ -13,7 +13,6 @@ const NAMES_MAX = 20
 const WHY_MISSING: Readonly<Record<MissingLog['reason'], string>> = {
   down: 'down or unreachable',
   no_answer: 'no answer in time',
-  older_release: 'an older release; use mpreg monitor log-lines there',
   no_reports: 'a Python node, or one without monitoring',
   other_cluster: 'another cluster; ask one of its nodes',
   forbidden:

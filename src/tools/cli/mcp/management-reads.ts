@@ -20,18 +20,8 @@ export async function read(
 ) {
   const search = query instanceof URLSearchParams ? query : queryOf(query)
   const answer = await client.getJson(`/mgmt/v1${path}?${search}`)
-  if (answer.status === 200) return withoutEnvelope(answer.body)
-  if (!isUnknownPath(answer)) throw answerFailure(answer)
-  throw new ToolFailure(
-    'The node runs an older release, which cannot answer this tool. Go on with the other tools, or ask the user to name an upgraded node.',
-    { cause: answerFailure(answer) },
-  )
-}
-
-/** Released nodes have the same code for an unknown path as for an unknown id. */
-function isUnknownPath({ body, status }: JsonAnswer): boolean {
-  const message = textAt(body, 'error', 'message')
-  return status === 404 && (message === undefined || message.startsWith('no path /'))
+  if (answer.status !== 200) throw answerFailure(answer)
+  return withoutEnvelope(answer.body)
 }
 
 export function withoutEnvelope({

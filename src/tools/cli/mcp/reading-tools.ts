@@ -4,7 +4,7 @@ import { LOG_LINES_MAX, logLevels } from '../../../core/telemetry/index.ts'
 import { WORK_KINDS, WORK_SPLITS, workflowQueue } from '../../../core/wire/index.ts'
 import { JOB_STATES } from '../../../jobs/wire/index.ts'
 import { jobsPath } from '../job.ts'
-import { askLogs, idsOfTrace, type LogsQuery, statusOf } from '../logs/ask-logs.ts'
+import { askLogs, idsOfTrace, type LogsQuery } from '../logs/ask-logs.ts'
 import { lackNotices } from '../logs/log-notices.ts'
 import { bodyIfAny } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
@@ -228,11 +228,7 @@ export const READING_TOOLS: readonly Tool[] = [
 ]
 
 async function logsOfAll(client: MonitorClient, query: LogsQuery): Promise<Reply> {
-  const log = await askLogs(client, query).catch((cause: unknown) => {
-    if (statusOf(cause) !== 404) throw cause
-    const names = query.ids === undefined ? 'all_nodes' : 'id and all_nodes'
-    throw new ToolFailure(`The node runs an older release. Call again without ${names}.`)
-  })
+  const log = await askLogs(client, query)
   const { lines, missing, nodes, omitted, unknown } = log
   if (unknown.length > 0) throw new ToolFailure('No node has this name. Call again without node.')
   const lacks = lackNotices(log, query)

@@ -147,20 +147,12 @@ async function open(client: MonitorClient, id: string): Promise<Reply> {
     if (statusOf(error) !== 404) throw error
     return undefined
   })
-  const whole = part?.work === undefined ? await wholeOf(client, path, part) : part
+  const whole = part?.work === undefined ? await read(client, path, { whole: 'true' }) : part
   if (part === undefined || whole.work === undefined) return replyOf(folded(whole), whole)
   if (part === whole || spansOf(whole)[0]?.id === id)
     return replyOf({ ...folded(whole), call: part.call }, whole)
   const note = 'The id names a part of a trace. "whole" has all of it, with the stacks and lines.'
   return replyOf({ ...folded(part), whole: folded(whole) }, whole, note)
-}
-
-function wholeOf(client: MonitorClient, path: string, part: Body | undefined): Promise<Body> {
-  return read(client, path, { whole: 'true' }).catch((error: unknown) => {
-    // An older release refuses the parameter.
-    if (statusOf(error) !== 400) throw error
-    return part ?? read(client, path)
-  })
 }
 
 function spansOf(body: Body): CallSpan[] {

@@ -74,10 +74,8 @@ export function addLogCommands(monitor: Command): void {
       const { all = false, for: seconds, format = 'table', level, scope, ...flags } = given
       const client = monitorClient(flags)
       const isChange = level !== undefined || scope !== undefined
-      if (seconds !== undefined) {
-        if (!isChange) throw new UsageError('--for needs --level, --scope or --no-scope.')
-        await requireTemporaryChanges(client)
-      }
+      if (seconds !== undefined && !isChange)
+        throw new UsageError('--for needs --level, --scope or --no-scope.')
       const change = { level, debug_scopes: scope === false ? [] : scope, seconds }
       const answer = await (isChange ? client.postJson('/log', change) : client.getJson('/log'))
       const isAnswer = answer.status === 200
@@ -100,19 +98,6 @@ export function addLogCommands(monitor: Command): void {
         for (const line of listAt(answer.body, 'lines')) process.stdout.write(`${lineText(line)}\n`)
       if (answer.status !== 200) throw answerFailure(answer)
     })
-}
-
-/**
- * Checks that the node supports temporary log changes. Older versions would keep the change until
- * they restart.
- * @throws {CommandFailure} If the node is too old.
- */
-async function requireTemporaryChanges(client: MonitorClient): Promise<void> {
-  const { log } = (await bodyOf(client, '/log')) as { readonly log?: object }
-  if (log === undefined || !('until' in log))
-    throw new CommandFailure(
-      'This node has an earlier version, which changes its log only until it restarts: leave --for out.',
-    )
 }
 
 /** @param prefix What precedes the level. It must be safe to print. */

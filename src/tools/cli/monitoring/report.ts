@@ -12,9 +12,7 @@ import { listAt, numberAt, objectAt, textAt } from '../output/json-value.ts'
 import { localTime, printTable, type TableContent } from '../output/table.ts'
 import { bodyOf } from './answers.ts'
 
-interface ReportFlags extends MonitoringFlags, FormatFlags {
-  readonly output?: 'table' | 'json'
-}
+interface ReportFlags extends MonitoringFlags, FormatFlags {}
 
 interface NamespaceFlags extends ReportFlags {
   readonly namespace?: string
@@ -29,7 +27,7 @@ export function declareReportCommands(report: Command): void {
     .action(async (flags: NamespaceFlags) => {
       const body = await bodyOf(monitorClient(flags), '/discovery/summary')
       const namespaces = selected(listAt(body, 'summary_export', 'per_namespace'), flags)
-      const format = formatOf(flags)
+      const { format = 'table' } = flags
       if (format === 'table') return printTable(namespaceTable(namespaces))
       // Only JSON includes the full export data, so that compact output has one line per namespace.
       const whole = format === 'json' && { summary_export: objectAt(body, 'summary_export') }
@@ -42,20 +40,14 @@ export function declareReportCommands(report: Command): void {
     )
     .action(async (flags: ReportFlags) => {
       const lag = objectAt(await bodyOf(monitorClient(flags), '/discovery/lag'), 'lag')
-      const format = formatOf(flags)
+      const { format = 'table' } = flags
       if (format === 'table') printTable(lagTable(lag))
       else printBody(JSON.stringify(lag), format)
     })
 }
 
 function withReportOptions(command: Command): Command {
-  return monitoringOptions(command)
-    .addOption(new Option('--output <format>', 'older name of --format').choices(['table', 'json']))
-    .addOption(formatOption('table'))
-}
-
-function formatOf({ format, output }: ReportFlags): Format {
-  return format ?? output ?? 'table'
+  return monitoringOptions(command).addOption(formatOption('table'))
 }
 
 /** Filters the namespaces and sorts them by number of exported summaries, highest first. */

@@ -20,8 +20,7 @@ import { type WatchFlags, watch, watchOptions } from '../terminal/watch.ts'
 import { answerFailure } from './answers.ts'
 import type { JsonAnswer, MonitorClient } from './client.ts'
 
-type StatusFlags = MonitoringFlags &
-  FormatFlags & { readonly cluster?: string; readonly output?: 'table' | 'json' }
+type StatusFlags = MonitoringFlags & FormatFlags & { readonly cluster?: string }
 
 /** The minimum scores at which an endpoint counts as healthy and as degraded, respectively. */
 const HEALTHY_SCORE = 0.9
@@ -52,9 +51,6 @@ export function addStatusCommands(monitor: Command): void {
 function statusOptions(command: Command): Command {
   return monitoringOptions(command)
     .option('-c, --cluster <id>', 'show the health of this cluster instead of all')
-    .addOption(
-      new Option('-o, --output <format>', 'older name of --format').choices(['table', 'json']),
-    )
     .addOption(formatOption('table'))
 }
 
@@ -63,7 +59,7 @@ type Sections = Readonly<Record<Section, JsonAnswer>>
 
 async function showStatus(
   client: MonitorClient,
-  { cluster, format, output }: StatusFlags,
+  { cluster, format = 'table' }: StatusFlags,
   signal?: AbortSignal,
 ): Promise<void> {
   const healthPath =
@@ -84,7 +80,7 @@ async function showStatus(
     sections,
     { diagnosis: diagnosis?.body.diagnosis, problems: problems?.body },
     cluster,
-    format ?? output ?? 'table',
+    format,
   )
   // A failed health request is an error. Other failed sections are only marked in the table.
   if (sections.health.status !== 200) throw answerFailure(sections.health)

@@ -27,7 +27,7 @@ export async function monitoringOfNode(
   throw failure(
     source,
     `${url},`,
-    `${known}, reports no monitoring address: it runs without monitoring, or is a Python node or a node of release 0.1.0`,
+    `${known}, reports no monitoring address: it runs without monitoring, or is a Python node`,
   )
 }
 

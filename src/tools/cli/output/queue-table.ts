@@ -7,9 +7,7 @@ import { type Client, RpcError } from '../../../client-node.ts'
 interface ListedQueue {
   readonly queue_name: string
   readonly cluster_id: string
-  readonly node_id: string
-  /** Nodes of older releases omit this field and the next two. */
-  readonly nodes?: readonly string[]
+  readonly nodes: readonly string[]
   readonly problem?: string | null
   readonly trouble?: string | null
   readonly health: string
@@ -33,7 +31,7 @@ interface QueueCounts {
 export async function queueTable(client: Client, listed: string, pattern = '#'): Promise<string> {
   const counted = Map.groupBy(await countsOf(client, pattern), ({ queue_name }) => queue_name)
   const queues = (JSON.parse(listed) as readonly ListedQueue[]).map((queue) => {
-    const { cluster_id, health, nodes = [queue.node_id], queue_name } = queue
+    const { cluster_id, health, nodes, queue_name } = queue
     const counts = counted.get(queue_name)?.filter(({ node_id }) => nodes.includes(node_id)) ?? []
     const [first] = counts
     return {
@@ -51,16 +49,7 @@ export async function queueTable(client: Client, listed: string, pattern = '#'):
   return JSON.stringify({ queues })
 }
 
-/** The rows with the columns of release 0.2.0, for scripts that cut the table. */
-export function wideQueueTable(listed: string): string {
-  const queues = JSON.parse(listed) as readonly Readonly<Record<string, unknown>>[]
-  return JSON.stringify({ queues: queues.map(({ away: _away, trouble: _trouble, ...row }) => row) })
-}
-
-/**
- * Fetches the message counts. Returns an empty array if the node is of an older release that lacks
- * `queue_counts`.
- */
+/** Returns no counts if the node refuses, because a token need not have the right to read them. */
 async function countsOf(client: Client, pattern: string): Promise<readonly QueueCounts[]> {
   try {
     return (await client.call('queue_counts', pattern)) as readonly QueueCounts[]

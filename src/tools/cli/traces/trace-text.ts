@@ -67,7 +67,7 @@ export function lackLines(
   return [...gapLines(body), ...missingSentences(body.missing, localTime)]
 }
 
-/** An older node answers with the spans alone. */
+/** An answer about a part of a trace has only its spans. */
 export function traceText({ good, lines = [], others = [], spans, work }: Trace): string {
   if (work === undefined) return waterfallText(spans)
   const rows = traceRows(spans)

@@ -51,11 +51,10 @@ export function declareInvestigateCommand(command: Command, withCommand: WithCom
       const answer = await client.getJson(
         `/mgmt/v1/investigation?${queryOf({ name, id, kind, since })}`,
       )
-      // Older nodes know the management API, but not this path.
-      const refusal = textAt(answer.body, 'error', 'message')
-      if (answer.status === 404 && (refusal === undefined || refusal.startsWith('no path ')))
+      // A node explains its own 404, such as an unknown name.
+      if (answer.status === 404 && textAt(answer.body, 'error', 'message') === undefined)
         throw new CommandFailure(
-          `Error: The server at ${client.url} cannot investigate. It runs release 0.5.0 or older or Python, or is no node at all. Ask a newer node with --url, or use mpreg doctor and mpreg work show.`,
+          `Error: The server at ${client.url} cannot investigate. It is a Python node, or no node at all. Ask another node with --url.`,
         )
       if (answer.status !== 200) throw answerFailure(answer)
       noticeGaps(answer.body)

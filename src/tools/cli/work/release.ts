@@ -158,10 +158,9 @@ async function askNode(
   const answer = asJson(response)
   if (answer.status === 200 && Object.hasOwn(VERDICTS_AT_LIMIT, String(answer.body.state)))
     return answer.body as unknown as ReleaseCheck
-  // The deploy that is being checked may be the one that upgrades the nodes.
   if (answer.status === 200 || answer.status === 404)
     throw new CommandFailure(
-      `Error: The server at ${client.url} cannot check a release. It runs MPREG 0.5.0 or older or Python, or is no node at all.`,
+      `Error: The server at ${client.url} cannot check a release. It is a Python node, or no node at all.`,
     )
   const failure = answerFailure(answer)
   throw [400, 401, 403].includes(answer.status) ? new LastingFailure(failure.lines) : failure

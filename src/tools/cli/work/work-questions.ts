@@ -2,7 +2,7 @@
 
 import { nearestName } from '../../../core/telemetry/index.ts'
 import type { ManagementAnswer, ManagementPath, WorkKind } from '../../../core/wire/index.ts'
-import { isOriginalWork } from '../../../core/wire/index.ts'
+import { isBasicWork } from '../../../core/wire/index.ts'
 import { answerFailure, queryOf } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
 import { bodyText, type Format } from '../output/body-output.ts'
@@ -105,7 +105,7 @@ export class WorkQuestions {
     const { body } = await this.#ask('/work', { kind, last }, true)
     const { work } = body
     const kinds = work.filter((one) => one.name === name).map((one) => one.kind)
-    const found = kinds.find((one) => isOriginalWork(one, undefined)) ?? kinds[0]
+    const found = kinds.find((one) => isBasicWork(one, undefined)) ?? kinds[0]
     if (found !== undefined) return found
     noticeGaps(body)
     const names = work.map((one) => one.name)
@@ -122,14 +122,12 @@ export class WorkQuestions {
   }
 
   async #ask<P extends WorkPath>(path: P, query: Query, withRoutes = this.#format === 'table') {
-    const url = `/mgmt/v1${path}?${queryOf(query)}`
     const hasKinds = !['/work/changes', '/work/open', '/work/resources'].includes(path)
-    const newer = [hasKinds && this.#all && '&all=true', hasKinds && withRoutes && '&routes=true']
-    const parameters = newer.filter((one) => one !== false)
-    let answer = await this.#client.getJson(url + parameters.join(''))
-    // A node of an older release refuses the parameters that it does not know.
-    while (answer.status === 400 && parameters.pop() !== undefined)
-      answer = await this.#client.getJson(url + parameters.join(''))
+    const all = (hasKinds && this.#all) || undefined
+    const routes = (hasKinds && withRoutes) || undefined
+    const answer = await this.#client.getJson(
+      `/mgmt/v1${path}?${queryOf({ ...query, all, routes })}`,
+    )
     if (answer.status !== 200) throw answerFailure(answer)
     const body = answer.body as unknown as ManagementAnswer<P> & ManagementAnswer<'/work/resources'>
     return { body, text: answer.text }

@@ -2,7 +2,6 @@
  * Classifies how a node's address responds to a dial. This distinguishes a process that has exited,
  * a frozen process, and an unreachable host.
  */
-import { dialFailureOf } from './failure-texts.ts'
 import type { AddressState, DialFailure, PeerFacts } from './node-facts.ts'
 
 /** Returns undefined if the failure says nothing about the address. */
@@ -12,6 +11,6 @@ export function addressStateIn(failure: DialFailure | undefined): AddressState |
 
 /** Returns the state of a peer's address, as the reporting node last observed it. */
 export function addressStateOf({ address, dial, linked }: PeerFacts): AddressState | undefined {
-  const dialed = linked || dial === null ? undefined : addressStateIn(dialFailureOf(dial))
+  const dialed = linked || dial === null ? undefined : addressStateIn(dial.failure)
   return dialed ?? address
 }

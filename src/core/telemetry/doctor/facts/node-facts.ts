@@ -158,7 +158,7 @@ const dial = record({
   last_at: optional(orNull(time)),
   /** The last dial error, or an empty string if there is none. */
   last_error: text,
-  /** The code of that error. Read it with `dialFailureOf`, because older nodes do not report it. */
+  /** The code of that error. Absent if the error is inconclusive. */
   failure: optional(dialFailure),
 })
 export type PeerDialFacts = FactsOf<typeof dial>
@@ -333,7 +333,7 @@ const slowConsumer = record({
   /** The name that the client gave itself. */
   program: optional(text),
   kind: word<'client' | 'peer'>(),
-  /** The topics that the connection subscribes to. Older nodes do not report them. */
+  /** The topics that the connection subscribes to. */
   topics: optional(listOf(text)),
   buffered_bytes: number,
   since: time,

@@ -78,11 +78,6 @@ const trouble = {
   deaths: optional(listOf(death)),
   /** The time until the queue is full, if it keeps growing as in the last few minutes. */
   full_in_seconds: optional(number),
-  /**
-   * For doctors of older releases: how long consumers have held messages without acknowledging any,
-   * and how many deliveries failed in that time.
-   */
-  stalled: optional(record({ deliveries: number, seconds: number })),
   /** Set if messages are waiting while consumers hold others and acknowledge none. */
   blocked: optional(blocked),
   /** Set if messages are being retried or becoming dead letters, and almost none succeed. */

@@ -16,12 +16,7 @@ export function messageRoutes({ views }: ManagementContext): ManagementRoute[] {
   const placeOf = (request: ManagementRequest) =>
     [pathParameter(request, 'cluster'), pathParameter(request, 'name')] as const
   const missing = ([cluster, name]: readonly [string, string]) =>
-    notFound(
-      'queue',
-      `${cluster}/${name}`,
-      [],
-      'If it exists, its node is unreachable or runs an older release',
-    )
+    notFound('queue', `${cluster}/${name}`, [], 'If it exists, its node is unreachable')
 
   return [
     {

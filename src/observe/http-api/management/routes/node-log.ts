@@ -28,7 +28,7 @@ export function nodeLogRoute({ views }: ManagementContext): ManagementRoute {
         asker: askerOf(request.actor),
       })
       if (log !== undefined) return { log }
-      throw notFound('log of', id, [], 'The node is unreachable or runs an older release')
+      throw notFound('log of', id, [], 'The node is unreachable')
     },
   }
 }

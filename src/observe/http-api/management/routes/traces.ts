@@ -110,10 +110,10 @@ function timelineRoute({ views }: ManagementContext, host: string): ManagementRo
       if (story !== undefined) return { id, ...story }
       const trace = isWhole || mayBeTrace ? await whole() : undefined
       if (trace !== undefined && 'spans' in trace) return { id, call: null, ...trace }
-      // Older releases know their requests only in the earlier form.
-      const older = isWhole ? await part() : undefined
-      if (older === undefined) throw unknownCall(id, trace)
-      return { id, ...older, ...trace }
+      // A request whose spans are not kept may still have a timeline.
+      const timeline = isWhole ? await part() : undefined
+      if (timeline === undefined) throw unknownCall(id, trace)
+      return { id, ...timeline, ...trace }
     },
   }
 }

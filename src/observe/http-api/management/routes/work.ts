@@ -1,6 +1,6 @@
 /** The paths under `/work`: what the fabric did, how well, and what changed at that time. */
 import {
-  isOriginalWork,
+  isBasicWork,
   managementAnswers,
   WORK_KINDS,
   WORK_SPLITS,
@@ -14,7 +14,7 @@ import {
   queryNumber,
   queryWords,
 } from '../route.ts'
-import type { NewerWork, TimeRange, WorkFilter } from '../work-views.ts'
+import type { FurtherWork, TimeRange, WorkFilter } from '../work-views.ts'
 import { RANGE_QUERY, rangeOf } from './range.ts'
 
 const RECENT_SECONDS = 300
@@ -76,7 +76,7 @@ export function workRoutes({ views }: ManagementContext, now: () => number): Man
       '/work/graph',
       'Who calls, sends to and publishes on what; by default in the last five minutes',
       { ...ALL_QUERY, ...RANGE_QUERY },
-      (request) => views.work.graph(rangeOf(request, RECENT_SECONDS, now), newerWork(request)),
+      (request) => views.work.graph(rangeOf(request, RECENT_SECONDS, now), furtherWork(request)),
     ),
     get(
       '/work/changes',
@@ -96,17 +96,17 @@ export function workRoutes({ views }: ManagementContext, now: () => number): Man
         ...ALL_QUERY,
       },
       (request) =>
-        views.work.moment(momentOf(request, now()), mayReadChanges(request), newerWork(request)),
+        views.work.moment(momentOf(request, now()), mayReadChanges(request), furtherWork(request)),
     ),
   ]
 }
 
 function filterOf(request: ManagementRequest): WorkFilter {
   const [kind] = queryWords(request, 'kind', WORK_KINDS)
-  const { all, routes } = newerWork(request)
+  const { all, routes } = furtherWork(request)
   return {
     kind,
-    all: all || (kind !== undefined && !isOriginalWork(kind, undefined)),
+    all: all || (kind !== undefined && !isBasicWork(kind, undefined)),
     routes: routes || kind === 'route',
     name: queryText(request, 'name'),
     cluster: queryText(request, 'cluster'),
@@ -115,7 +115,7 @@ function filterOf(request: ManagementRequest): WorkFilter {
   }
 }
 
-function newerWork(request: ManagementRequest): NewerWork {
+function furtherWork(request: ManagementRequest): FurtherWork {
   const isSet = (name: string) => queryWords(request, name, ['true', 'false'])[0] === 'true'
   return { all: isSet('all'), routes: isSet('routes') }
 }
