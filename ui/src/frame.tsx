@@ -310,7 +310,7 @@ function Viewpoint() {
           </div>
           <div>{roleTitle(me)}</div>
           {me.permissions.includes('administer') && <a href={link('/tokens')}>Tokens</a>}
-          {me.can_sign_in === true && me.changes_enabled && !mayOperate() && (
+          {me.can_sign_in && me.changes_enabled && !mayOperate() && (
             <a href={link('/settings')}>Sign in to act</a>
           )}
         </>

@@ -72,7 +72,6 @@ export {
   type PeerSighting,
   type Refused,
   refusalLine,
-  timesOf,
   timesRefused,
 } from './doctor/examination.ts'
 export {

@@ -112,9 +112,9 @@ export interface Refusal {
   readonly last_at: number
   /**
    * The times of the last few refusals, in Unix seconds, oldest first. Unlike `count`, they show
-   * the recent frequency. Absent if not reported.
+   * the recent frequency.
    */
-  readonly latest_at?: readonly number[]
+  readonly latest_at: readonly number[]
   /** The detail of the latest refusal. It may be empty. */
   readonly detail: string
   readonly particulars?: RefusalParticulars

@@ -116,11 +116,11 @@ describe('clusters', () => {
     expect(listed()).toEqual(['alpha', 'beta'])
     const drain = async (enabled: boolean) => {
       const { status } = await beta.get(
-        `/mgmt/v1/node/${encodeURIComponent(beta.node.url)}/drain`,
+        `/mgmt/v1/node/${encodeURIComponent(beta.node.url)}/${enabled ? 'drain' : 'undrain'}`,
         {
           method: 'POST',
           headers: { Authorization: 'Bearer operators-only' },
-          body: JSON.stringify({ enabled, force: true }),
+          body: JSON.stringify({ force: true }),
         },
       )
       expect(status).toBe(200)

@@ -130,6 +130,7 @@ function whoami({ nodes }: ModelFabric, role: ManagementRole): Whoami {
     role,
     permissions: PERMISSIONS[role],
     csrf_token: null,
+    can_sign_in: false,
     changes_enabled: false,
     pages: nodes.slice(1, 3).map((node) => ({
       name: node.name,

@@ -11,7 +11,7 @@ import { visit } from './visitor.ts'
 
 const HEALTHY_MS = 150_000
 const SLOW_MS = 110_000
-const settings = { host: '127.0.0.1', port: 0, defaults: '0.6', logLevel: 'ERROR' } as const
+const settings = { host: '127.0.0.1', port: 0, logLevel: 'ERROR' } as const
 const about = (ms: number) => sleep(ms * (0.8 + 0.4 * Math.random()))
 
 const web = await createNode({ ...settings, name: 'web', monitoringPort: 0 })

@@ -7,7 +7,7 @@ async function shop(topic = 'shop.sold', ofPublisher = {}) {
     nodes: 3,
     seed: 1,
     monitored: true,
-    settings: (at) => ({ defaults: '0.8', enableDefaultQueue: true, ...(at === 0 && ofPublisher) }),
+    settings: (at) => ({ enableDefaultQueue: true, ...(at === 0 && ofPublisher) }),
   })
   const serve = async (index: number) => {
     await fabric.settle(fabric.node(index).declareQueue('mails'))

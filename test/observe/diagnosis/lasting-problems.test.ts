@@ -41,11 +41,8 @@ describe('a function of which every call fails', () => {
   })
 })
 
-it.each([
-  ['0.7', 0],
-  ['0.8', 1],
-])('with defaults %s, lists %i problems after three failed runs', async (defaults, count) => {
-  const { load, node, pause, problemsAfter } = await application(1, { defaults })
+it('lists a problem after three failed runs', async () => {
+  const { load, node, pause, problemsAfter } = await application(1)
   let isBroken = false
   const charge = () =>
     node.measure('pay.test', async () => {
@@ -58,7 +55,7 @@ it.each([
   isBroken = true
   expect(await problemsAfter(400)).toEqual([])
   const critical = (await problemsAfter(175)).filter(({ subject }) => subject === 'pay.test')
-  expect(critical.map(({ severity }) => severity)).toEqual(Array(count).fill('critical'))
+  expect(critical.map(({ severity }) => severity)).toEqual(['critical'])
 })
 
 it('keeps the chain of hanging consumers when their problem becomes critical', async () => {

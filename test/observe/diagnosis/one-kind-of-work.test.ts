@@ -11,7 +11,6 @@ function rowOfClusters(ofThird: object) {
     seed: 1,
     monitored: true,
     settings: (at) => ({
-      defaults: '0.8',
       clusterId: `c${at}`,
       peers: at === 0 ? [] : [`ws://n${at - 1}:7000`],
       fabricRouteFallbackNeighbor: false,

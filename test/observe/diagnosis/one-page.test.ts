@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { webhookBackend } from '../../../src/observe/diagnosis/channels/webhook.ts'
 import { setUp } from '../../jobs/workflows/sim-world.ts'
 
-async function notifications(defaults: '0.6' | '0.7', recoveryMs: number): Promise<string[]> {
+async function notifications(): Promise<string[]> {
   const send = vi
     .spyOn(webhookBackend, 'send')
     .mockResolvedValue({ success: true, code: 200, message: null, retriable: false })
@@ -11,7 +11,6 @@ async function notifications(defaults: '0.6' | '0.7', recoveryMs: number): Promi
   const config = { webhook_url: 'http://hook.test/' }
   const { fabric, node } = await setUp(
     {
-      defaults,
       alerting: {
         channels: [{ channelId: 'hook', backend: 'webhook', config, sendResolved: true }],
         routingRules: [{ ruleId: 'all', targetChannels: ['hook'] }],
@@ -31,7 +30,7 @@ async function notifications(defaults: '0.6' | '0.7', recoveryMs: number): Promi
   isBroken = true
   await fabric.advance(90_000)
   isBroken = false
-  await fabric.advance(recoveryMs)
+  await fabric.advance(400_000)
   stop()
   return send.mock.calls.map(
     ([{ action, alert }]) => `${action} ${alert.severity} ${alert.metric_name}`,
@@ -39,14 +38,10 @@ async function notifications(defaults: '0.6' | '0.7', recoveryMs: number): Promi
 }
 
 it('sends a failing step once, and again only when it becomes critical', async () => {
-  expect(await notifications('0.7', 400_000)).toEqual([
+  expect(await notifications()).toEqual([
     'trigger warning queue_dead_letters',
     'trigger critical work_failing',
     'resolve warning queue_dead_letters',
     'resolve critical work_failing',
   ])
-})
-
-it('still sends each alert with the earlier defaults', async () => {
-  expect(await notifications('0.6', 0)).toContain('trigger critical error_rate_percent')
 })

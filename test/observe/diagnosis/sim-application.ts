@@ -3,7 +3,7 @@ import { setUp } from '../../jobs/workflows/sim-world.ts'
 
 export async function application(nodes = 1, settings = {}) {
   const world = await setUp(
-    (index) => ({ name: `app-${index}`, defaults: '0.6', mgmtEnabled: true, ...settings }),
+    (index) => ({ name: `app-${index}`, mgmtEnabled: true, ...settings }),
     nodes,
     true,
   )

@@ -44,8 +44,6 @@ interface Pair {
   rows(step: number): WorkRow[]
   readonly ruled?: readonly Finding[]
   readonly isAfterDeploy?: boolean
-  /** If this is set, the judge gets no children. */
-  readonly olderNodes?: readonly string[]
 }
 
 const [ONSET, STEPS, NOW] = [60, 14, 200]
@@ -452,11 +450,6 @@ const PAIRS: Record<string, (isCause: boolean) => Pair> = {
       statements(isCause ? failed(step && 90, 'too many clients') : slower(step)),
     ],
   }),
-  'a child that only a label ties to its caller': (isCause) => ({
-    link: ['work_failing db', 'work_failing quote'],
-    olderNodes: [isCause ? NAMES.nodeId : 'ws://other'],
-    rows: (step) => [calls(failed(step && 90)), queries(failed(step && 90, 'down'))],
-  }),
   'requests that hang and calls that were slow before': (isCause) => ({
     link: ['work_stuck db', 'work_slower quote'],
     rows(step) {
@@ -472,13 +465,12 @@ const PAIRS: Record<string, (isCause: boolean) => Pair> = {
 
 const inOldRelease = (one: WorkRow) => ({ ...one, labels: { ...one.labels, release: 'r1' } })
 
-function isLinked({ isAfterDeploy, link, olderNodes, rows, ruled = [] }: Pair): boolean {
+function isLinked({ isAfterDeploy, link, rows, ruled = [] }: Pair): boolean {
   const bench = afterHealthyMinute(isAfterDeploy ? rows(0).map(inOldRelease) : rows(0))
   if (isAfterDeploy)
     bench.changed({ kind: 'release', summary: 'r2', labels: { node: 'api-1', release: 'r2' } })
-  bench.vary(STEPS, rows, olderNodes && { children: [] })
-  const names = { ...NAMES, nodesWithoutChildren: new Set(olderNodes) }
-  const found = [...ruled, ...findingsAbout(bench.found, names).keys()]
+  bench.vary(STEPS, rows)
+  const found = [...ruled, ...findingsAbout(bench.found, NAMES).keys()]
   const all = new Map([...found, ...slowNodes(found)].map((one) => [findingKey(one), one]))
   const [cause, effect] = link.map((start) => {
     const key = all.keys().find((one) => one.replace('\n', ' ').startsWith(start))

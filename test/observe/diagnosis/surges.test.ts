@@ -8,7 +8,7 @@ type Work = (input: number) => Promise<unknown>
 const RIGHTS = { changes: true, payloads: true, profiles: true }
 
 async function application(nodes = 1) {
-  const world = await setUp((index) => ({ name: `app-${index}`, defaults: '0.6' }), nodes, true)
+  const world = await setUp((index) => ({ name: `app-${index}` }), nodes, true)
   const { fabric, node } = world
   return {
     ...world,

@@ -52,7 +52,7 @@ await node.start()
 flushCompileCache()
 const stop = () =>
   void node.stop().then(() => {
-    if (process.connected) process.disconnect()
+    if (process.connected) process.disconnect?.()
   })
 process.once('SIGTERM', stop)
 process.once('disconnect', stop)

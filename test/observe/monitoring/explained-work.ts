@@ -9,7 +9,6 @@ export const PATIENCE = { timeout: 30_000 }
 
 export async function startExplaining(settings: SettingsInput = {}) {
   const monitored = await startMonitored({
-    defaults: '0.8',
     enableDefaultQueue: true,
     monitoringToken: TOKEN,
     monitoringReadToken: READ_TOKEN,

@@ -16,7 +16,7 @@ export async function startFailingShop() {
   const start = (settings: SettingsInput): Promise<MonitoredNode> =>
     startMonitored(
       {
-        ...{ clusterId: 'shop', release: 'r2', defaults: '0.8', logLevel: 'INFO' },
+        ...{ clusterId: 'shop', release: 'r2', logLevel: 'INFO' },
         ...{ monitoringToken: OPERATOR, monitoringReadToken: READER, monitoringRequireToken: true },
         logDebugScopes: ['fabric.router'],
         ...settings,

@@ -48,7 +48,7 @@ it('keeps its memory and storage bounded while every call fails', {
   const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-flood-'))
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
   const settings: SettingsInput = {
-    ...{ defaults: '0.8', host: '127.0.0.1', port: 0, monitoringPort: 0, monitoringToken: TOKEN },
+    ...{ host: '127.0.0.1', port: 0, monitoringPort: 0, monitoringToken: TOKEN },
     persistenceConfig: { mode: 'sqlite', dataDir },
     logLevel: 'CRITICAL',
   }

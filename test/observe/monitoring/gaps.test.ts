@@ -107,9 +107,8 @@ it('names a node that restarted without its history, also in its own answers', a
   expect(named(await totals(2))).toEqual(['n2 restarted'])
 })
 
-it('learns of earlier gaps from the upgraded nodes during an upgrade', async () => {
-  const versions = ['0.6.0', '0.7.0', '0.8.0', '0.10.0', '0.10.0']
-  const nodes = versions.map((version, at) => ({ version, nodeId: `n${at}`, since: at - 60 }))
+it('learns of earlier gaps from the two oldest nodes', async () => {
+  const nodes = [3, 2, 1, 0].map((at) => ({ nodeId: `n${at}`, since: at - 60 }))
   const ask = vi.fn(async (_nodeId: string) => [])
   const lifetimes = new Lifetimes({
     nodeId: 'new',
@@ -120,7 +119,7 @@ it('learns of earlier gaps from the upgraded nodes during an upgrade', async () 
   } as never)
   vi.spyOn(lifetimes, 'all').mockReturnValue(nodes as never)
   await lifetimes.learnEarlier()
-  expect(ask.mock.calls.map(([nodeId]) => nodeId)).toEqual(['n2', 'n3'])
+  expect(ask.mock.calls.map(([nodeId]) => nodeId)).toEqual(['n0', 'n1'])
 })
 
 it('names a stopped node among the calls, although it has run no function', async () => {

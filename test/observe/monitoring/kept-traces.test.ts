@@ -8,7 +8,7 @@ const failure = (promise: Promise<unknown>) =>
 const STACK = expect.arrayContaining([expect.stringContaining('kept-traces.test.ts')])
 
 async function shop(options: Partial<Parameters<typeof startTracedFabric>[0]> = {}) {
-  const rig = await startTracedFabric({ nodes: 3, defaults: '0.8', ...options })
+  const rig = await startTracedFabric({ nodes: 3, ...options })
   const { fabric } = rig
   fabric.register(1, 'reserve', async (item: string, ms: number) => {
     setAttribute('item', item)
@@ -222,55 +222,49 @@ it('taps each call once, also a fast one, and counts what a watcher has missed',
   expect((await tap(2, filter, third.cursors)).traces).toEqual([])
 })
 
-it.each(['0.8', undefined] as const)(
-  'follows a call into its job and its run, with defaults %s',
-  async (defaults) => {
-    const { client, fabric, trace } = await shop({
-      defaults,
-      settings: (index) => ({ enableDefaultQueue: index === 0 }),
-    })
-    const [host, worker] = [fabric.node(0), fabric.node(2)]
-    await fabric.settle(client(0).declareQueue('mails', { maxRetries: 0 }))
-    worker.consume('mails', (message) => worker.call('reserve', message.payload, 20), {
-      onError() {},
-    })
-    host.workflow(
-      'order',
-      (run, item: string) => run.step('pack', () => host.call('reserve', item, 20), { retries: 0 }),
-      { onError() {} },
-    )
-    const ended: Promise<MpregError>[] = []
-    fabric.register(0, 'checkout', async (item: string) => {
-      const started = [await host.submit('mails', item), await host.workflows.start('order', item)]
-      fabric
-        .env(0)
-        .timers.after(0, () => ended.push(...started.map((one) => failure(one.result()))))
-      throw new Error('declined')
-    })
-    await fabric.advance(5_000)
-    const [error] = await fabric.settle(
-      Promise.all(['fig', 'pear'].map((item) => failure(client(1).call('checkout', item)))),
-    )
-    await fabric.advance(5_000)
-    const whole = await trace(1, error?.traceId ?? '')
-    expect(whole.spans.map(({ depth, name }) => `${depth} ${name}`)).toEqual([
-      '0 checkout',
-      '1 send to queue mails',
-      '2 handle mails',
-      '3 reserve',
-      '1 send to queue workflow.order',
-      '2 handle workflow.order',
-      '3 order/pack',
-      '3 reserve',
-    ])
-    const errors = (await fabric.settle(Promise.all(ended))).filter((one) => one instanceof Error)
-    expect(errors).toHaveLength(2)
-    for (const { traceId = '' } of errors) {
-      expect(traceId === error?.traceId).toBe(defaults === '0.8')
-      expect((await trace(2, traceId)).spans).toEqual(whole.spans)
-    }
-  },
-)
+it('follows a call into its job and its run', async () => {
+  const { client, fabric, trace } = await shop({
+    settings: (index) => ({ enableDefaultQueue: index === 0 }),
+  })
+  const [host, worker] = [fabric.node(0), fabric.node(2)]
+  await fabric.settle(client(0).declareQueue('mails', { maxRetries: 0 }))
+  worker.consume('mails', (message) => worker.call('reserve', message.payload, 20), {
+    onError() {},
+  })
+  host.workflow(
+    'order',
+    (run, item: string) => run.step('pack', () => host.call('reserve', item, 20), { retries: 0 }),
+    { onError() {} },
+  )
+  const ended: Promise<MpregError>[] = []
+  fabric.register(0, 'checkout', async (item: string) => {
+    const started = [await host.submit('mails', item), await host.workflows.start('order', item)]
+    fabric.env(0).timers.after(0, () => ended.push(...started.map((one) => failure(one.result()))))
+    throw new Error('declined')
+  })
+  await fabric.advance(5_000)
+  const [error] = await fabric.settle(
+    Promise.all(['fig', 'pear'].map((item) => failure(client(1).call('checkout', item)))),
+  )
+  await fabric.advance(5_000)
+  const whole = await trace(1, error?.traceId ?? '')
+  expect(whole.spans.map(({ depth, name }) => `${depth} ${name}`)).toEqual([
+    '0 checkout',
+    '1 send to queue mails',
+    '2 handle mails',
+    '3 reserve',
+    '1 send to queue workflow.order',
+    '2 handle workflow.order',
+    '3 order/pack',
+    '3 reserve',
+  ])
+  const errors = (await fabric.settle(Promise.all(ended))).filter((one) => one instanceof Error)
+  expect(errors).toHaveLength(2)
+  for (const { traceId = '' } of errors) {
+    expect(traceId).toBe(error?.traceId)
+    expect((await trace(2, traceId)).spans).toEqual(whole.spans)
+  }
+})
 
 it("gives a batch its sender's id, or else one of its own", async () => {
   const { client, fabric, trace } = await shop({
@@ -302,7 +296,7 @@ it("gives a batch its sender's id, or else one of its own", async () => {
 })
 
 it('does not silently leave out a node that has only just joined', async () => {
-  const { call, fabric, list } = await startTracedFabric({ nodes: 3, defaults: '0.8' })
+  const { call, fabric, list } = await startTracedFabric({ nodes: 3 })
   await fabric.stop(2)
   await fabric.advance(10_000)
   await list(0, {})

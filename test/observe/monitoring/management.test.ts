@@ -407,7 +407,7 @@ describe('access to the management API', () => {
         method: 'POST',
         path: '/node/{id}/drain',
         description: 'Takes a node out',
-        permission: 'drain',
+        permission: 'operate',
       },
       async run({ actor, body, params }) {
         orders.push([actor, params.id, body])
@@ -432,7 +432,7 @@ describe('access to the management API', () => {
     expect(orders).toEqual([['monitoring_token', 'a', { enabled: true }]])
     expect((await ask('/whoami', bearer('operators-only'))).body).toMatchObject({
       changes_enabled: true,
-      permissions: expect.arrayContaining(['drain']),
+      permissions: expect.arrayContaining(['operate']),
     })
   })
 })

@@ -9,11 +9,11 @@ import { serve } from '../../support/http-server.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 
 /** Returns the trace of a handler, whose steps reach its node in a report. */
-async function traceOfImport(defaults: '0.7' | '0.8') {
+async function traceOfImport() {
   const { host, url } = await serve(({ method }, response) =>
     response.writeHead(method === 'DELETE' ? 503 : 200).end(),
   )
-  const monitored = await startMonitored({ defaults, enableDefaultQueue: true })
+  const monitored = await startMonitored({ enableDefaultQueue: true })
   const { node } = monitored
   onTestFinished(() => node.stop())
   await addQueue(node, 'imports')
@@ -34,7 +34,7 @@ async function traceOfImport(defaults: '0.7' | '0.8') {
 }
 
 it('names the requests of a trace, and counts repeated ones beyond the listed steps', async () => {
-  const { host, spans } = await traceOfImport('0.8')
+  const { host, spans } = await traceOfImport()
   expect(spans.slice(1).map(({ name }) => name)).toEqual(Array(50).fill(host))
   expect(traceRows(spans)).toMatchObject([
     { name: 'handle imports' },
@@ -44,13 +44,6 @@ it('names the requests of a trace, and counts repeated ones beyond the listed st
   ])
   expect(waterfallText(spans)).toContain(`60 × GET (${host}, HTTP 200, longest `)
   expect(JSON.stringify(spans)).not.toContain('secret')
-})
-
-it('keeps only the host with earlier defaults', async () => {
-  const { spans } = await traceOfImport('0.7')
-  expect(spans).toHaveLength(51)
-  expect(traceRows(spans)).toEqual(spans)
-  expect(JSON.stringify(spans)).not.toMatch(/summary|answer|unlisted/)
 })
 
 it('folds only the requests of one caller that have ended alike', () => {

@@ -180,22 +180,20 @@ describe('a child process', () => {
     expect(JSON.stringify(spans)).not.toContain('secret')
   })
 
-  it('that blocks is watched only while a node with the new defaults needs that', async () => {
+  it('that blocks is watched only while a node needs that', async () => {
     const current = () => Object(process).binding('spawn_sync').spawn
     const original = current()
-    const earlier = await startExplaining({ defaults: '0.7' })
-    expect(current()).toBe(original)
-    const later = await startExplaining()
-    expect((await earlier.traceOf(() => spawnSync('true'))).spans).toHaveLength(1)
-    expect((await later.traceOf(() => spawnSync('true'))).spans).toHaveLength(2)
-    await Promise.all([earlier.node.stop(), later.node.stop()])
+    const { node, traceOf } = await startExplaining()
+    expect(current()).not.toBe(original)
+    expect((await traceOf(() => spawnSync('true'))).spans).toHaveLength(2)
+    await node.stop()
     expect(current()).toBe(original)
   })
 
   it('that blocks is left alone if watching it would cause a deprecation warning', async () => {
     const program = `
       const { createNode } = await import('${new URL('../../../src/index.ts', import.meta.url)}')
-      const node = await createNode({ port: 0, logLevel: 'ERROR', defaults: '0.8' })
+      const node = await createNode({ port: 0, logLevel: 'ERROR' })
       await node.start()
       await node.stop()`
     const flags = ['--pending-deprecation', '--input-type=module', '--eval']
@@ -297,14 +295,6 @@ describe('garbage collection', () => {
     done.resolve()
     await rendered
   })
-})
-
-it('shows none of this with earlier defaults', async () => {
-  const { traceOf } = await startExplaining({ defaults: '0.7' })
-  const { url } = await serve((_, response) => response.writeHead(503).end())
-  const { spans } = await traceOf(() => Promise.all([fetch(url), once(spawn('true'), 'exit')]))
-  expect(spans).toHaveLength(2)
-  expect(JSON.stringify(spans)).not.toMatch(/"(?:line|connection|garbage_collection)"/)
 })
 
 it("keeps lines and phases in a handler's report and in folded rows, only for operators", async () => {

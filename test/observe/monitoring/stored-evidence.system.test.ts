@@ -22,7 +22,7 @@ const PROGRAM = join(import.meta.dirname, 'evidence-program.ts')
 
 async function startNode(settings: SettingsInput, { crashes = false, isPreloaded = false } = {}) {
   const all: SettingsInput = {
-    ...{ defaults: '0.8', host: '127.0.0.1', port: 0, monitoringPort: 0 },
+    ...{ host: '127.0.0.1', port: 0, monitoringPort: 0 },
     ...{ monitoringToken: TOKEN, monitoringRequireToken: true, monitoringLocalAccess: false },
     ...settings,
   }

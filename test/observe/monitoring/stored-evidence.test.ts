@@ -17,7 +17,7 @@ const ALL_LINES: LogsQuestion = {
 }
 const leaf = (node: number, fails: boolean): Plan => ({ node, waitMs: 1, fails, children: [] })
 
-async function setUp(settings: SettingsInput = { defaults: '0.8' }) {
+async function setUp(settings: SettingsInput = {}) {
   const rig = await startTracedFabric({ nodes: 2, settings: () => ({ ...DISK, ...settings }) })
   const { fabric } = rig
   const views = (index: number) =>
@@ -74,9 +74,8 @@ it('keeps the lines of the shutdown itself', async () => {
   expect((await lines(0, { nodes: ['n1'], text: 'no longer listening' })).lines).not.toEqual([])
 })
 
-it('still links a job to its sender if they have different trace ids', async () => {
+it('keeps a job in the stored trace of its sender', async () => {
   const { client, crashAndRestart, fabric, trace } = await setUp({
-    ...{ defaults: '0.7', storeEvidence: true },
     enableDefaultQueue: true,
   })
   await fabric.settle(client(0).declareQueue('mails', { maxRetries: 0 }))
@@ -96,15 +95,12 @@ it('still links a job to its sender if they have different trace ids', async () 
   expect((await trace(1, id as string)).spans.map(({ name }) => name)).toContain('handle mails')
 })
 
-it.each([{ defaults: '0.7' }, { defaults: '0.8', storeEvidence: false }] as const)(
-  'stores nothing with %o',
-  async (settings) => {
-    const { crashAndRestart, fail, list } = await setUp(settings)
-    await fail('lost')
-    await crashAndRestart(1)
-    expect(await list(0, {})).toMatchObject({ traces: [], gaps: [{ reason: 'restarted' }] })
-  },
-)
+it('stores nothing with storeEvidence: false', async () => {
+  const { crashAndRestart, fail, list } = await setUp({ storeEvidence: false })
+  await fail('lost')
+  await crashAndRestart(1)
+  expect(await list(0, {})).toMatchObject({ traces: [], gaps: [{ reason: 'restarted' }] })
+})
 
 it('keeps each log line once, but no DEBUG line, and gives a follower no old lines', async () => {
   const { crashAndRestart, fail, lines } = await setUp()
@@ -150,14 +146,11 @@ it('says that evidence has expired, while newer evidence of that process is left
   expect(missing).toContainEqual(expect.objectContaining({ node: 'n1', reason: 'dropped' }))
 })
 
-it.each([
-  [{ defaults: '0.8', storeEvidence: false }, 0],
-  [{ defaults: '0.7' }, 1],
-] as const)('with %o, leaves %i expired traces on the disk', async (later, count) => {
-  const settings: SettingsInput = { defaults: '0.8' }
+it('removes expired traces from the disk after storeEvidence was switched off', async () => {
+  const settings: SettingsInput = {}
   const { crashAndRestart, fabric, fail, list } = await setUp(settings)
   await fail('old')
-  Object.assign(settings, later)
+  Object.assign(settings, { storeEvidence: false })
   await crashAndRestart(1)
   const { clock } = fabric.env(1)
   const { wall } = clock
@@ -167,12 +160,11 @@ it.each([
   Object.assign(clock, { wall })
   Object.assign(settings, { storeEvidence: true })
   await crashAndRestart(1)
-  expect((await list(1, { nodes: ['n1'], outcomes: ['failed'] })).traces).toHaveLength(count)
+  expect((await list(1, { nodes: ['n1'], outcomes: ['failed'] })).traces).toHaveLength(0)
 })
 
 it("keeps a problem's bad and good trace through a flood and a restart", async () => {
   const { client, crashAndRestart, fabric, problems, trace } = await setUp({
-    defaults: '0.8',
     logDebugScopes: [],
   })
   const call = (fails: boolean, tag: string) =>

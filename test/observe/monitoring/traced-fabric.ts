@@ -39,10 +39,9 @@ export async function startTracedFabric(options: {
   readonly nodes: number
   /** With two clusters, the nodes with odd numbers form the second one. */
   readonly clusters?: 1 | 2
-  readonly defaults?: '0.8' | undefined
   readonly settings?: (index: number) => SettingsInput
 }) {
-  const { clusters = 1, defaults, nodes } = options
+  const { clusters = 1, nodes } = options
   const started = vi.spyOn(NodeMonitoring.prototype, 'start')
   const fabric = await createFabric<Client>(
     { connect: connectWith },
@@ -56,7 +55,6 @@ export async function startTracedFabric(options: {
         release: 'r2',
         clusterId: `c${index % clusters}`,
         ...(clusters > 1 && { federationConfig: { federationMode: 'permissive_bridging' } }),
-        ...(defaults && { defaults }),
         monitoringToken: TOKEN,
         monitoringReadToken: READ_TOKEN,
         logDebugScopes: ['server', 'fabric.router'],

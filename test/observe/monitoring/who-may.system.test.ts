@@ -22,7 +22,7 @@ import { type MonitoredNode, startMonitored } from '../../support/monitored-node
 
 /** The permissions of each role. */
 const READER = ['read']
-const OPERATOR = [...READER, 'read_changes', 'acknowledge', 'drain', 'operate']
+const OPERATOR = [...READER, 'read_changes', 'acknowledge', 'operate']
 const PERMISSIONS: Readonly<Record<ManagementRole, readonly string[]>> = {
   reader: READER,
   operator: OPERATOR,

@@ -201,38 +201,11 @@ describe('mpreg discovery against a real node', { shuffle: false }, () => {
     })
   })
 
-  it('is also available as `client namespace-policy`, which accepts a single rule and command-line switches', async () => {
-    const client = (...words: string[]) => mpreg(['client', ...words], { MPREG_URL: node.url })
-    const rules = ['--rules-file', file('one.json', { namespace: 'svc.one' })]
-    const valid = await client('namespace-policy', 'validate', ...rules)
-    expect([valid.code, JSON.parse(valid.stdout)]).toMatchObject([
-      0,
-      { valid: true, rule_count: 1 },
-    ])
-    const applied = await client(
-      'namespace-policy',
-      'apply',
-      ...rules,
-      '--no-enabled',
-      '--default-deny',
-      ...ADMIN,
-    )
-    expect([applied.code, JSON.parse(applied.stdout)]).toMatchObject([0, { applied: true }])
-    expect(JSON.parse((await client('namespace-policy', 'export')).stdout)).toMatchObject({
-      enabled: false,
-      default_allow: false,
+  it('can also be read with `client namespace-policy`', async () => {
+    const { code, stdout } = await mpreg(['client', 'namespace-policy', 'export'], {
+      MPREG_URL: node.url,
     })
-    const undone = file('none.json', { rules: [], default_allow: true })
-    expect(
-      await client('namespace-policy', 'apply', '--rules-file', undone, ...ADMIN),
-    ).toMatchObject({ code: 0 })
-    expect(await client('resolver-cache-stats')).toMatchObject({
-      code: 0,
-      stdout: expect.stringContaining('"enabled": false'),
-    })
-    expect(await client('namespace-policy', 'apply')).toMatchObject({
-      code: 2,
-      stderr: expect.stringContaining('--rules-file'),
-    })
+    const { rules } = await answer('policy', 'export')
+    expect([code, JSON.parse(stdout)]).toMatchObject([0, { rules }])
   })
 })

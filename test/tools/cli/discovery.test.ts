@@ -234,8 +234,8 @@ describe('mpreg discovery', () => {
     const [status, lag, exportLag, health, none] = await Promise.all([
       mpreg(['discovery', 'status'], env),
       mpreg(['discovery', 'lag'], env),
-      mpreg(['report', 'export-lag', '--output', 'json'], env),
-      mpreg(['report', 'namespace-health', '--output', 'json', '--namespace', 'svc.market'], env),
+      mpreg(['report', 'export-lag', '--format', 'json'], env),
+      mpreg(['report', 'namespace-health', '--format', 'json', '--namespace', 'svc.market'], env),
       mpreg(['report', 'export-lag'], env),
     ])
     expect(JSON.parse(status.stdout)).toMatchObject({

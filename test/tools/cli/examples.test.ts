@@ -30,7 +30,6 @@ const MAY_FAIL = new Map([
   ['work show', /No work named 'echo' was measured/],
   ['trace show', /no node that was asked knows of a call/],
   ['raft hand-over', /No member can take over/],
-  // Only a node with `defaults: '0.7'` sets queues aside.
   ['queue discard', /queue_discard/],
   // Only a node with the setting development sends test events.
   ['event send', /Nothing can be changed/],
@@ -201,7 +200,7 @@ describe('the command-line examples', { shuffle: false }, () => {
       headers: { 'retry-after': '600' },
     })
     await node.workflow('quote', (run) => run.step('ask', () => 1)).ready
-    await using worker = await connect({ url: node.url, defaults: '0.6' })
+    await using worker = await connect({ url: node.url })
     await worker.workflow('patient', (run) => run.step('ask', () => Promise.reject(busy))).ready
     const shownRun = async (id: string, workflow = 'quote') =>
       JSON.parse((await run(['workflow', 'show', workflow, id])).stdout)

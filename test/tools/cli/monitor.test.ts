@@ -136,7 +136,7 @@ describe('mpreg monitor', () => {
     ]) {
       expect(stdout).toMatch(line)
     }
-    const json = await monitor('status', '--output', 'json')
+    const json = await monitor('status', '--format', 'json')
     const sections = JSON.parse(json.stdout) as Record<
       string,
       { status_code: number; payload: unknown }
@@ -476,7 +476,7 @@ describe('mpreg discovery and report', () => {
 
   it('report export-lag prints the lag', async () => {
     const { lag } = recordedBody('discovery_lag')
-    const json = await mpreg(['report', 'export-lag', '--output', 'json', '--url', service.url])
+    const json = await mpreg(['report', 'export-lag', '--format', 'json', '--url', service.url])
     expect(JSON.parse(json.stdout)).toEqual(lag)
     const table = await mpreg(['report', 'export-lag', '--url', service.url])
     expect(table.stdout).toMatch(
@@ -488,7 +488,7 @@ describe('mpreg discovery and report', () => {
     const { stdout } = await mpreg([
       'report',
       'namespace-health',
-      '--output',
+      '--format',
       'json',
       '--namespace',
       'cluster',

@@ -176,7 +176,6 @@ describe('the list of queues', () => {
     expect(stdout).toContain(node.url)
     expect(stdout).toMatch(/waiting\W+in.flight\W+dead\W+consumers.*healthy\W+2\W+1\W+0\W+1\b/is)
     expect(Math.max(...stdout.split('\n').map(({ length }) => length))).toBeLessThan(120)
-    expect((await list('--wide')).stdout).toMatch(/health\W+problem\W+current.subscribers/i)
     expect(JSON.parse((await list('--format', 'json')).stdout)).toMatchObject({
       queues: [{ queue_name: 'orders', metadata: { max_retries: '3' } }],
     })

@@ -63,7 +63,7 @@ describe('the cluster registry', () => {
         },
       ],
     })
-    const discovered = await mpreg(['discover', '--config', config, '--output', 'json'])
+    const discovered = await mpreg(['discover', '--config', config, '--format', 'json'])
     expect(JSON.parse(discovered.stdout)).toEqual([
       {
         cluster_id: 'listed',
@@ -205,7 +205,7 @@ describe('the health of registered clusters', () => {
     await run('register', 'real', 'Real', 'eu', node.url, node.url, '--monitoring-url', service.url)
     await run('register', 'gone', 'Gone', 'eu', ...nowhere, '--no-verify')
     await run('register', 'listed', 'Listed', 'eu', ...nowhere, '--no-verify', '--no-resilience')
-    const { code, stdout } = await run('health', '--output', 'json')
+    const { code, stdout } = await run('health', '--format', 'json')
     expect(code).toBe(0)
     expect(JSON.parse(stdout)).toEqual({
       real: {
@@ -501,7 +501,7 @@ describe('cluster discovery', () => {
 
   it('reports that it found no clusters on standard error, not among the results', async () => {
     const config = file('nothing.json', { auto_discovery: { enabled: false }, clusters: [] })
-    const { stderr, stdout } = await mpreg(['discover', '-c', config, '-o', 'json'])
+    const { stderr, stdout } = await mpreg(['discover', '-c', config, '--format', 'json'])
     expect(stdout).toBe('[]\n')
     expect(stderr).toContain('No clusters discovered')
     const template = join(directory, 'auto.json')

@@ -12,7 +12,6 @@ const HOSTILE = '\x1b[2J\x1b]0;owned\x07\nforged'
 const { node } = await startMonitored(
   {
     name: 'web',
-    defaults: '0.8',
     release: 'r2',
     monitoringToken: TOKEN,
     logDebugScopes: ['server'],

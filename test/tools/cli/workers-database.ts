@@ -27,7 +27,6 @@ interface Options {
 export async function workerOn(databaseUrl: string, { isEncrypted, release }: Options = {}) {
   const worker = await (release ?? present).connect({
     databaseUrl,
-    defaults: release === undefined ? '0.8' : '0.7',
     ...(isEncrypted && { encryption: { current: 'k1', keys: { k1: KEY } } }),
   })
   const state = { isBroken: true }

@@ -123,7 +123,7 @@ function Detail({ nodeId }: { readonly nodeId: string }) {
 function NodeCharts({ node }: { readonly node: NodeDetail }) {
   const marked = problemsOfNode(node)
   const sampled = { scope: `node:${node.node_id}`, marked, touched: { node: node.name } }
-  if (node.status === 'unavailable' || node.measures_work !== true)
+  if (node.status === 'unavailable' || !node.measures_work)
     return <Charts {...sampled} metrics={REPORTED_METRICS} />
   const gauges = <Charts {...sampled} title="Process" metrics={PROCESS_METRICS} />
   return <WorkOfAllKinds scope={{ node: node.name }} {...{ gauges, marked }} />

@@ -64,7 +64,7 @@ function Verdict({
     known_since,
     last_problem: last,
     nodes: all,
-    nodes_pending: pending = 0,
+    nodes_pending: pending,
     nodes_healthy: well,
     since,
     status,

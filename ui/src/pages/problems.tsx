@@ -71,7 +71,7 @@ export function Problems() {
         <p class="nothing">
           {state !== 'now' || acknowledged.length > 0
             ? NONE[state]
-            : (health.value.nodes_pending ?? 0) === 0 && 'Nothing is wrong.'}
+            : health.value.nodes_pending === 0 && 'Nothing is wrong.'}
         </p>
       )}
       {shown !== undefined && shown.length > 0 && (

@@ -116,7 +116,7 @@ export function Settings() {
               Sign out
             </button>
           )}
-          {me.csrf_token === null && me.can_sign_in === true && (
+          {me.csrf_token === null && me.can_sign_in && (
             <>
               <p class="quiet">An operator’s token allows more actions.</p>
               <TokenForm title="Sign in" />

@@ -42,8 +42,8 @@ function Letters({ queue }: { readonly queue: QueueDetail }) {
     { parts: { cluster, name }, query: { error: error.value, limit: SHOWN_MAX } },
     EVERY_MS,
   ).value
-  // Fall back to the summary if the request is refused, as it is when the queue's node runs another
-  // version.
+  // Fall back to the summary if the request is refused, as it is when the queue's node lacks
+  // `mgmt_enabled`.
   if (state.answer === undefined && state.problem instanceof Refusal)
     return <Reasons queue={queue} />
   return (
@@ -130,7 +130,7 @@ function Reasons({ queue: { dead_letters_by_reason: reasons } }: { readonly queu
           </tr>
         ))}
       </Listing>
-      {!mayOperate() && who.value?.can_sign_in === true && (
+      {!mayOperate() && who.value?.can_sign_in && (
         <p class="quiet">With an operator’s token you can read these messages and redrive them.</p>
       )}
     </div>

@@ -150,10 +150,7 @@ const REQUEST_KINDS: ReadonlySet<RefusalKind> = new Set(['call', 'remote_call', 
  * Returns whether an application repeated the refused request regularly, and has now been silent
  * for much longer than its usual interval.
  */
-function hasStopped(
-  { count, first_at, kind, latest_at: times = [] }: Refusal,
-  now: number,
-): boolean {
+function hasStopped({ count, first_at, kind, latest_at: times }: Refusal, now: number): boolean {
   const [first, last] = [times[0], times.at(-1)]
   if (first === undefined || last === undefined || times.length < ASKED_TIMES) return false
   const pause = (last - first) / (times.length - 1)
@@ -212,20 +209,15 @@ export function asSentence(text: string): string {
   return /[.!?…]$/.test(text) ? text : `${text}.`
 }
 
-/** Returns the last few times of a refusal, in Unix seconds, oldest first. */
-export function timesOf({ last_at, latest_at }: Refusal): readonly number[] {
-  return latest_at ?? [last_at]
-}
-
 /**
  * Returns the number of recent refusals, up to {@link ASKED_TIMES}. If the node reports no times,
  * its total count is used.
  */
 export function timesRefused(
   exam: Pick<Examination, 'isRecent'>,
-  { by, refusal: { count, latest_at } }: Refused,
+  { by, refusal: { latest_at } }: Refused,
 ): number {
-  return latest_at === undefined ? count : latest_at.filter((at) => exam.isRecent(by, at)).length
+  return latest_at.filter((at) => exam.isRecent(by, at)).length
 }
 
 /** Returns an evidence line that says how often a node refused something, and since when. */

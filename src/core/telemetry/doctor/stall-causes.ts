@@ -20,7 +20,7 @@ export function starvedMs(stall: Stall): number {
     garbage_collection: pauses,
     ms,
   } = stall
-  // The collector has threads of its own, which not every release and runtime can measure.
+  // The collector has threads of its own, which not every runtime can measure.
   const isCollecting = (pauses?.total_ms ?? 0) >= ms / 2 && cpuMs >= COLLECTING_CPU_MS_MIN
   return isCollecting || isCrowdedOut(stall) ? 0 : waitMs
 }

@@ -29,7 +29,7 @@ export function withoutDetails({ attributes: _, stack: __, ...span }: KeptSpan):
   return { ...span, steps: span.steps.map(plainStep) }
 }
 
-/** Returns the members that all releases exchange, and that any reader may see. */
+/** Returns the members that any reader may see. */
 export function plainSpan({ at, error, forwarded, id, ms, name, steps }: KeptSpan): WorkSpan {
   return { id, name, at, ms, error, steps: steps.map(plainStep), ...(forwarded && { forwarded }) }
 }

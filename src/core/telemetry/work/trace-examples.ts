@@ -196,7 +196,7 @@ export class TraceExamples {
     if (isNotable || this.#awaited.has(span.id)) this.#store(span)
   }
 
-  /** Returns the spans with these ids and all below them, in the form that all releases read. */
+  /** Returns the spans with these ids and all below them, in the form that any reader may see. */
   find(ids: readonly string[]): WorkSpan[] {
     const spans = this.all().filter(({ subject }) => subject.kind !== 'step')
     return spansBelow(ids, spans).map((span) => plainSpan(this.shown(span)))

@@ -130,7 +130,7 @@ export const managementAnswers = {
   '/logs': answer({ ...fabricLog.properties }),
   '/logs/local-token': answer({ file: text }),
   '/nodes/{id}/settings': answer({ settings: nodeSettings }),
-  /** `unknown` lists the nodes that do not answer or that run an older version. */
+  /** `unknown` lists the nodes that do not answer. */
   '/settings/differences': answer({ differences: list(settingDifference), unknown: list(text) }),
   /** The status is `accepted` if work is still running on the node. */
   '/node/{id}/drain': answer({

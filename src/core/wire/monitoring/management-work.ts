@@ -182,7 +182,7 @@ const workMove = record({
 })
 export type WorkMove = ReadOnly<typeof workMove>
 
-/** Says how complete an answer is. Nodes of releases without the table never answer. */
+/** Says how complete an answer is. */
 export const workCoverage = { asked: count, answered: count }
 /** The range that an answer covers, which is aligned to the resolution of the history. */
 export const workRange = {

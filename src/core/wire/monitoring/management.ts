@@ -277,7 +277,7 @@ export const problem = record({
   remedy: text,
   /** A CLI command that shows more detail or applies the remedy. It may be empty. */
   command: text,
-  /** The command to run first. It is absent if the node's version cannot investigate. */
+  /** The command to run first. */
   investigate_command: optional(text),
   /**
    * The machine on which to run the command, given as a node or a client's address. If absent, the
@@ -336,9 +336,8 @@ export const fabricHealth = record({
   /**
    * The number of live nodes, including the queried one, that have not yet reported whether they
    * have problems. While it is above 0, an empty list of problems does not mean that all is well.
-   * It is absent if the node's version does not count them.
    */
-  nodes_pending: optional(count),
+  nodes_pending: count,
   /** The problem that ended most recently. */
   last_problem: nullable(problem),
 })
@@ -525,12 +524,8 @@ export type ManagementRole = (typeof MANAGEMENT_ROLES)[number]
 
 export const whoami = record({
   actor: text,
-  /**
-   * The caller's role. The holder of `monitoring_token` is reported as `operator` but has the
-   * permissions of an admin.
-   */
   role: oneOf(MANAGEMENT_ROLES),
-  /** The caller's permissions, such as `read`, `read_changes`, `acknowledge` and `drain`. */
+  /** The caller's permissions, such as `read`, `read_changes`, `acknowledge` and `operate`. */
   permissions: list(text),
   /**
    * The token to send as `X-CSRF-Token` with every request that changes something. It is null

@@ -9,7 +9,14 @@ import { SharedRows } from './shared-rows.ts'
 const nodes = Array.from({ length: 100 }, (_, index) => `ws://n${index}`)
 const judges = new Judges(nodes)
 const rowOf = (name: string): WorkRow => ({ kind: 'call', name, labels: {}, cell: { count: 1 } })
-const batch: RowBatch = { node_name: 'n1', sent_at: 0, judges: 7, rows: [rowOf('f')], changes: [] }
+const batch: RowBatch = {
+  node_name: 'n1',
+  node_id: 'ws://n1',
+  sent_at: 0,
+  judges: 7,
+  rows: [rowOf('f')],
+  changes: [],
+}
 
 it('sends the rows of any number of subjects to a few owners, on which all nodes agree', () => {
   const rows = nodes.map(rowOf)
@@ -80,15 +87,4 @@ it('refuses malformed messages', () => {
   expect(isRowBatch({ ...batch, rows: [{ ...rowOf('f'), cell }] })).toBe(false)
   expect(isRowBatch(null)).toBe(false)
   expect(isHandover(batch)).toBe(false)
-})
-
-it('gives routes only to nodes that know them, and leaves all other subjects where they are', () => {
-  const upgraded = nodes.filter((id) => !judges.has(id)).slice(0, 2)
-  const mixed = new Judges(nodes, (id) => upgraded.includes(id))
-  const routes = nodes.map((name): WorkRow => ({ ...rowOf(name), kind: 'route' }))
-  expect([...new RowSender().divide(routes, mixed, 0).keys()].sort()).toEqual(upgraded.sort())
-  expect(nodes.map((name) => mixed.of(rowOf(name)))).toEqual(
-    nodes.map((name) => judges.of(rowOf(name))),
-  )
-  expect([mixed.digest, mixed.equals(judges)]).toEqual([judges.digest, false])
 })

@@ -206,7 +206,7 @@ function crossedThresholds(telemetry: NodeTelemetry, wanted: FactsWanted): Alert
 }
 
 /** Nodes that left gracefully are not counted. */
-function memberCounts({ membership }: Fabric): NonNullable<NodeFacts['members']> {
+function memberCounts({ membership }: Fabric): NodeFacts['members'] {
   const { alive_nodes, failed_nodes, suspect_nodes } = membership.snapshot().membership_counts
   return { total: alive_nodes + suspect_nodes + failed_nodes, failed: failed_nodes }
 }

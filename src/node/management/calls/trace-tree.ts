@@ -1,4 +1,4 @@
-/** Collects the spans below one request from all nodes, in the form that all releases serve. */
+/** Collects the spans below one request from all nodes, in the form that any reader may see. */
 import { idsBelow } from '../../../core/telemetry/index.ts'
 import type { CallStory } from '../../../observe/http-api/index.ts'
 import { type PlacedSpan, Waterfall } from './waterfall.ts'

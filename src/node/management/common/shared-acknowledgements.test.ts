@@ -52,14 +52,14 @@ describe('who has acknowledged a problem', () => {
 
   it('is a name, whatever another node answers', async () => {
     for (const [answer, names] of [
-      ['"ada"', ['ada']],
+      ['"ada"', []],
       ['{"by":"ada","note":7}', ['ada']],
       ['{"by":7}', []],
       ['{}', []],
       ['null', []],
     ] as const) {
       const { acknowledged, answers } = createNode(() => answer)
-      await answers.hearAcknowledged({ from: 'node-1', id: 'clock_skewed-1-1' })
+      await answers.hearAcknowledged({ from: 'node-1', id: 'clock_skewed-1-1', at: 1 })
       expect(acknowledged).toEqual(names)
     }
   })

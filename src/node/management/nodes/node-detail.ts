@@ -46,6 +46,8 @@ export function nodeDetail(sources: DetailSources, row: NodeRow): NodeDetail {
   const descriptor = isSelf ? peers.views.ownNode() : catalog.node(id)
   return {
     ...row,
+    // The node that a reader has asked replaces this with what the other node has announced.
+    measures_work: isSelf,
     answers: isSelf,
     capabilities: [...(descriptor?.capabilities ?? [])],
     resources: [...(descriptor?.resources ?? [])],

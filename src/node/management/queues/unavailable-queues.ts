@@ -119,6 +119,7 @@ export class GoneQueues {
       status: 'unavailable',
       verdict: 'unavailable',
       summary: `its node ${node?.name ?? id} ${isGone ? 'is gone' : 'does not answer'}${others}`,
+      paused: false,
       since: isGone ? node.last_seen : null,
       waiting: seen?.waiting ?? (queues === 1 ? inAll : 0),
       waiting_max: seen?.waiting_max ?? 0,

@@ -71,8 +71,8 @@ export class TraceSurvey {
 
   /** Says why the trace does not go on at a node that has sent no span for it. */
   whyEnded(nodeId: string): string {
-    const [, reason] = [...this.#unable].find(([row]) => row.node_id === nodeId) ?? []
-    return reason ?? (this.answered.has(nodeId) ? 'not_kept' : 'no_answer')
+    if (this.#unable.some((row) => row.node_id === nodeId)) return 'no_reports'
+    return this.answered.has(nodeId) ? 'not_kept' : 'no_answer'
   }
 
   /** The nodes that need no gap, because they have answered or {@link missing} names them. */

@@ -22,7 +22,6 @@ import {
   rule,
   SETTLING_SECONDS,
   subjects,
-  timesOf,
   timesRefused,
 } from '../../../core/telemetry/index.ts'
 import { callersLine, currentRefusals } from './decisions.ts'
@@ -103,7 +102,7 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
     severity: ({ isSlip }): Severity => (isSlip ? 'info' : fault.severity),
     node: ({ by }) => by.node_id,
     subject: ({ refusal }) => refusal.subject,
-    since: ({ refusal }) => timesOf(refusal)[0],
+    since: ({ refusal }) => refusal.latest_at[0],
     summary: ({ asked, by, refusal }) =>
       `Node ${by.node_id} ${asked} ${fault.what(refusal.subject)}.`,
     detail: (refused) => replacementOf(refused)?.detail,
@@ -131,7 +130,7 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
         ? [...effectsOfSolitude(by), faults.catalogIncomplete(by.node_id)]
         : []),
     ],
-    seenAt: ({ refusal }) => timesOf(refusal),
+    seenAt: ({ refusal }) => refusal.latest_at,
   }),
 )
 

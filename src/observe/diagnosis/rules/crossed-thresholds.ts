@@ -33,7 +33,7 @@ export const crossedThresholds = rule({
   code: 'alert_active',
   find: (exam: Examination): readonly Crossed[] =>
     exam.nodes.flatMap((by) =>
-      (by.alerts ?? [])
+      by.alerts
         .filter(
           ({ contributor, metric, severity, since }) =>
             (URGENT.has(severity) || isAlertMetric(metric)) &&

@@ -18,7 +18,6 @@ import {
   type Rule,
   refusalLine,
   subjects,
-  timesOf,
   timesRefused,
 } from '../../../core/telemetry/index.ts'
 import { NODE_QUESTIONS } from '../../../core/wire/index.ts'
@@ -131,7 +130,7 @@ function findingOf(decided: Decided, about: About): Finding {
     remedy,
     causes: [...(about.causes ?? []), ...decision],
     effects: decision,
-    seenAt: timesOf(refusal),
+    seenAt: refusal.latest_at,
   }
 }
 

@@ -14,7 +14,6 @@ import {
   type Refused,
   rule,
   subjects,
-  timesOf,
   timesRefused,
 } from '../../../core/telemetry/index.ts'
 import { sendFaults, topicFaults } from './decisions.ts'
@@ -60,7 +59,7 @@ const common = {
     faults.catalogIncomplete(by.node_id),
     ...effectsOfNoWay(exam, by, { cluster_id: cluster, planned_path: [] }),
   ],
-  seenAt: ({ refusal }: Missed) => timesOf(refusal),
+  seenAt: ({ refusal }: Missed) => refusal.latest_at,
 } as const
 
 export const queueLeft = rule({

@@ -174,7 +174,6 @@ function hasLivedOn({ by, exam, peer }: FailedDials): boolean {
  */
 function wasDialedSince({ by, dial, exam, peer }: FailedDials): boolean {
   const { last_at: dialedAt, reason } = dial
-  if (dialedAt === undefined) return true
   const known = exam.node(peer.node_id)
   const upSince = Math.max(
     known === undefined ? 0 : by.wall_clock - known.uptime_seconds,

@@ -28,7 +28,6 @@ import {
   rule,
   severityOf,
   subjects,
-  timesOf,
   timesRefused,
   UNKNOWN_ERROR,
 } from '../../../core/telemetry/index.ts'
@@ -161,8 +160,7 @@ export const hangingFunctions = rule({
   severity: (one): Severity => (isRare(one) ? 'info' : 'warning'),
   node: ({ by }) => by.node_id,
   subject: ({ name }) => name,
-  since: ({ expired, open }) =>
-    (open?.recurring ?? open)?.since ?? (expired && timesOf(expired)[0]),
+  since: ({ expired, open }) => (open?.recurring ?? open)?.since ?? expired?.latest_at[0],
   summary: ({ by, name, open }) => `Function '${name}' of node ${by.node_id} ${hangText(by, open)}`,
   subjects: ({ by, name }) => [subjects.function(name), subjects.node(by.node_id)],
   evidence: ({ by, expired, open }) => [
@@ -201,7 +199,7 @@ export const hangingFunctions = rule({
     faults.callsTraced('slow', one.name),
     ...(isRare(one) ? [faults.delayed({ kind: 'call', name: one.name })] : []),
   ],
-  seenAt: ({ expired }) => expired && timesOf(expired),
+  seenAt: ({ expired }) => expired?.latest_at,
 })
 
 function hangText({ wall_clock: now }: NodeFacts, open: HangingFacts | undefined): string {

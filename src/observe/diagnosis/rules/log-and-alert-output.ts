@@ -5,7 +5,6 @@ import {
   type Examination,
   type Refused,
   rule,
-  timesOf,
 } from '../../../core/telemetry/index.ts'
 
 const lostBy = (exam: Examination, what: 'alert' | 'log'): readonly Refused[] =>
@@ -16,7 +15,7 @@ export const logLost = rule({
   find: (exam: Examination) => lostBy(exam, 'log'),
   severity: 'warning',
   node: ({ by }) => by.node_id,
-  since: ({ refusal }) => timesOf(refusal)[0],
+  since: ({ refusal }) => refusal.latest_at[0],
   summary: ({ by }) =>
     `The log of node ${by.node_id} is lost: its standard error accepts no lines.`,
   evidence: (lost) => [`${lost.by.node_id}: a line was lost ${howOften(lost)}`],
@@ -32,7 +31,7 @@ export const alertUndelivered = rule({
   severity: 'warning',
   node: ({ by }) => by.node_id,
   subject: ({ by, refusal }) => `channel ${refusal.subject} of ${by.node_id}`,
-  since: ({ refusal }) => timesOf(refusal)[0],
+  since: ({ refusal }) => refusal.latest_at[0],
   summary: ({ by, refusal }) =>
     `Alerts of node ${by.node_id} do not arrive over its channel ${refusal.subject}.`,
   evidence: (lost) => {

@@ -34,10 +34,7 @@ export interface Loss {
   /** The address at which a node with the same name has appeared since. */
   readonly replacedBy: string | undefined
   readonly evidence: readonly string[]
-  /**
-   * The resources that only this node had. Undefined if the observers run a release that does not
-   * report them.
-   */
+  /** The resources that only this node had. Undefined until an observer suspects it. */
   readonly taken: Taken | undefined
 }
 

@@ -65,10 +65,10 @@ function lostTogether(exam: Examination, losses: readonly Loss[]): LostTogether 
   return losses.length < 2 || within > LOST_TOGETHER_SECONDS ? undefined : { exam, losses, within }
 }
 
-/** Returns how much of the fabric this side still sees, or undefined if no node reports it. */
+/** Returns how much of the fabric this side still sees, or undefined if no node was examined. */
 function viewOf(exam: Examination): { readonly seen: number; readonly total: number } | undefined {
-  const by = exam.nodes.find(({ members }) => members !== undefined)
-  if (by?.members === undefined) return undefined
+  const [by] = exam.nodes
+  if (by === undefined) return undefined
   const { failed, total } = by.members
   // Also subtract lost nodes that failure detection has not declared dead yet.
   const lost = lossesIn(exam).filter(({ sightings }) => sightings.some((one) => one.by === by))

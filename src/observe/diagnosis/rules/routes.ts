@@ -129,7 +129,7 @@ function shortBudgets(exam: Examination): Finding[] {
  * routes take to converge.
  */
 function keepsStraying(exam: Examination, { by, refusal }: Refused): boolean {
-  const times = (refusal.latest_at ?? []).filter((at) => exam.isRecent(by, at))
+  const times = refusal.latest_at.filter((at) => exam.isRecent(by, at))
   const isKnown = exam.nodes.some(({ cluster_id, routes }) =>
     [cluster_id, ...routes.destinations.map((destination) => destination.cluster_id)].includes(
       refusal.subject,

@@ -15,7 +15,6 @@ import {
   refusalLine,
   rule,
   subjects,
-  timesOf,
 } from '../../../core/telemetry/index.ts'
 
 interface Reader {
@@ -82,7 +81,7 @@ export const droppedReaders = rule({
       reader: refusal.subject,
       isNode: by.peers.some(({ node_id }) => node_id === refusal.subject),
     })),
-  since: ({ refusal }) => timesOf(refusal)[0],
+  since: ({ refusal }) => refusal.latest_at[0],
   summary: ({ by, reader }) =>
     `Node ${by.node_id} disconnected ${reader}, which read too slowly: the messages waiting for it are lost.`,
   subjects: (one) => nodesOf(one),

@@ -86,7 +86,7 @@ export function severityOf({ taken }: Loss): 'critical' | 'warning' {
 
 function alertsOf({ node, sightings }: Loss): string[] {
   return sightings.flatMap(({ by }) =>
-    (by.alerts ?? []).filter((alert) => alert.node_id === node).map(({ alert_id }) => alert_id),
+    by.alerts.filter((alert) => alert.node_id === node).map(({ alert_id }) => alert_id),
   )
 }
 

@@ -28,7 +28,7 @@ export async function askLogs(client: MonitorClient, asked: LogsQuery): Promise<
   const answer = await client.postJson(`/mgmt/v1/logs${search}`, { after })
   if (answer.status === 404)
     throw new AnswerFailure(
-      `Error: ${client.url} cannot gather logs, because it runs an older release or is a Python node. Ask another node, or read an older node's own log with mpreg monitor log-lines.`,
+      `Error: ${client.url} cannot gather logs, because it is a Python node, or no node at all. Ask another node.`,
       answer.status,
     )
   if (answer.status !== 200) throw answerFailure(answer)

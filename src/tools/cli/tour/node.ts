@@ -34,7 +34,7 @@ try {
   registerSamples(node, name)
   const stop = () =>
     void node.stop().then(() => {
-      if (process.connected) process.disconnect()
+      if (process.connected) process.disconnect?.()
     })
   process.once('SIGTERM', stop)
   process.once('disconnect', stop)

@@ -60,7 +60,7 @@ export function searchBody(answer: JsonAnswer): JsonAnswer['body'] {
   if (answer.status === 200 && Array.isArray(answer.body.traces)) return answer.body
   if (answer.status !== 200 && answer.status !== 404) throw answerFailure(answer)
   throw new CommandFailure(
-    'Error: That node cannot search traces, because it runs an older release or is a Python node. Ask another node.',
+    'Error: That node cannot search traces, because it is a Python node, or no node at all. Ask another node.',
   )
 }
 

@@ -123,8 +123,8 @@ export class WorkQuestions {
 
   async #ask<P extends WorkPath>(path: P, query: Query, withRoutes = this.#format === 'table') {
     const hasKinds = !['/work/changes', '/work/open', '/work/resources'].includes(path)
-    const all = (hasKinds && this.#all) || undefined
-    const routes = (hasKinds && withRoutes) || undefined
+    const all = hasKinds && this.#all ? 'true' : undefined
+    const routes = hasKinds && withRoutes ? 'true' : undefined
     const answer = await this.#client.getJson(
       `/mgmt/v1${path}?${queryOf({ ...query, all, routes })}`,
     )

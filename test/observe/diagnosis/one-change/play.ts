@@ -108,7 +108,6 @@ function settingsOf({ situation, usesFallback, usesLinkState }: Trial, index: nu
   const own = clusters[index] as string
   const beside = [clusters[clusters.indexOf(own) - 1], clusters[clusters.lastIndexOf(own) + 1]]
   return {
-    defaults: '0.8',
     clusterId: own,
     peers: index === 0 ? [] : [`ws://n${situation === 'clusters' ? index - 1 : 0}:7000`],
     enableDefaultQueue: true,

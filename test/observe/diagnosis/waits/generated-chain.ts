@@ -109,7 +109,7 @@ export async function runChain(seed: number, real?: RealLinks): Promise<ChainOut
     // The simulator counts real I/O as a fault.
     throwOnFault: real === undefined,
     settings: (index) => ({
-      ...{ name: `app-${index}`, defaults: '0.6' },
+      ...{ name: `app-${index}` },
       coordinationMembers: Array.from({ length: nodes }, (_, at) => simUrl(at)),
       persistenceConfig: { mode: 'memory' },
     }),

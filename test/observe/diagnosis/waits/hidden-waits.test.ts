@@ -6,7 +6,7 @@ const sleepers = (count: number) => Array.from({ length: count }, () => 'sleep')
 
 /** Each run of `order` starts one child for each plan. Only the parent has a past. */
 async function problemsOf(plansOf: (order: number) => readonly string[]) {
-  const { fabric, node, pause } = await setUp({ defaults: '0.6' }, 1, true)
+  const { fabric, node, pause } = await setUp({}, 1, true)
   for (const name of ['remind', 'ship'])
     node.workflow(
       name,

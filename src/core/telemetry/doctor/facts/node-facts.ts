@@ -115,23 +115,23 @@ const link = record({
   reconnects_10m: number,
   /**
    * When a new process linked after the previous one ended without a goodbye, in Unix seconds,
-   * oldest first. Holds the last few times since the peer's last goodbye. Absent if not reported.
+   * oldest first. Holds the last few times since the peer's last goodbye.
    */
-  crash_restarts_at: optional(listOf(time)),
+  crash_restarts_at: listOf(time),
   /**
    * The last few times that a new process linked after a graceful shutdown, in Unix seconds, oldest
-   * first. Absent if not reported.
+   * first.
    */
-  goodbye_restarts_at: optional(listOf(time)),
+  goodbye_restarts_at: listOf(time),
   /**
    * The last few times that a process linked again after another process had replaced it, in Unix
-   * seconds, oldest first. Absent if not reported.
+   * seconds, oldest first.
    */
-  returned_at: optional(listOf(time)),
+  returned_at: listOf(time),
   last_disconnect_at: orNull(time),
   last_disconnect_why: orNull(text),
   last_disconnect_reason: orNull(text),
-  /** The WebSocket close code. Absent if not reported. */
+  /** The WebSocket close code, if there was one. */
   last_disconnect_code: optional(number),
   rtt_ms: orNull(number),
 })
@@ -154,8 +154,8 @@ const dial = record({
   successes_total: number,
   /** When the next dial is due, or null if none is scheduled. */
   next_at: orNull(time),
-  /** When the last dial began, or null if there has been none. Absent if not reported. */
-  last_at: optional(orNull(time)),
+  /** When the last dial began, or null if there has been none. */
+  last_at: orNull(time),
   /** The last dial error, or an empty string if there is none. */
   last_error: text,
   /** The code of that error. Absent if the error is inconclusive. */
@@ -301,7 +301,7 @@ const refusal = record<Refusal>({
   count: number,
   first_at: time,
   last_at: time,
-  latest_at: optional(listOf(time)),
+  latest_at: listOf(time),
   detail: text,
   particulars: optional(
     record({
@@ -472,22 +472,23 @@ const nodeFacts = record({
   refusals: listOf(refusal),
   slow_consumers: listOf(slowConsumer),
   functions: listOf(functionFacts),
-  /** The node's functions that threw recently. Absent if not reported. */
+  /** The node's functions that threw recently. Absent if the node has no monitoring. */
   failures: optional(listOf(failure)),
   /** Set if `rpc_request_timeout_seconds` is below its default, with the calls that reached it. */
   short_deadline: optional(record({ seconds: number, functions: listOf(text) })),
   /** The routes that have lately given answers with an unknown outcome. */
   unchecked_routes: optional(listOf(uncheckedRoute)),
-  /** The node's functions whose calls no longer complete. Absent if not reported. */
+  /**
+   * The node's functions whose calls no longer complete. Absent if the node does not watch them.
+   */
   hanging: optional(listOf(hanging)),
   /**
    * The number of members known to failure detection, including this node, and how many are
-   * considered dead. Absent if not reported.
+   * considered dead.
    */
-  members: optional(record({ total: number, failed: number })),
+  members: record({ total: number, failed: number }),
   /**
-   * The certificates that the node presents to clients and other nodes. Absent if it has or reports
-   * none.
+   * The certificates that the node presents to clients and other nodes. Absent if it has none.
    */
   certificates: optional(listOf(certificate)),
   /**
@@ -500,8 +501,7 @@ const nodeFacts = record({
       nodes: listOf(text),
       since: time,
       /**
-       * When this node last heard from one of them. Absent if it has not since it started, or if
-       * not reported.
+       * When this node last heard from one of them. Absent if it has not since it started.
        */
       answered_at: optional(time),
     }),
@@ -511,8 +511,8 @@ const nodeFacts = record({
    * fabric reports this, and only if there are several releases.
    */
   releases: optional(record({ nodes: mapOf(listOf(text)), since: time })),
-  /** Unacknowledged alerts. Absent if not reported. */
-  alerts: optional(listOf(alert)),
+  /** Unacknowledged alerts. */
+  alerts: listOf(alert),
 })
 export type NodeFacts = FactsOf<typeof nodeFacts>
 

@@ -74,7 +74,7 @@ export function healthRoute({ views }: ManagementContext): ManagementRoute {
         nodes: rows.map(({ node_id: id, ...row }) =>
           healthOf('node', { id, ...row }, causes.ofNode(id)),
         ),
-        nodes_pending: health.nodes_pending ?? 0,
+        nodes_pending: health.nodes_pending,
         page,
       }
     },

@@ -11,7 +11,7 @@ export const SERVERS = {
   texts: '127.0.0.20',
 } as const
 
-/** Returns the shop with the defaults of 0.8. The replica `supervised` restarts after a crash. */
+/** Returns the shop. The replica `supervised` restarts after a crash. */
 export function currentShop(
   plan: ShopPlan & { readonly supervised?: string },
 ): Omit<Scenario, 'file' | 'name'> {
@@ -20,6 +20,5 @@ export function currentShop(
     name,
     { ...node, isSupervised: name === plan.supervised },
   ])
-  const settings = { ...scenario.settings, defaults: '0.8' } as const
-  return { ...scenario, nodes: Object.fromEntries(nodes), settings }
+  return { ...scenario, nodes: Object.fromEntries(nodes) }
 }

@@ -34,7 +34,6 @@ function row(
 ): Pick<Incident, 'nodes' | 'programs'> {
   const plan: NodePlan = {
     settingsOf: async (role) => ({
-      defaults: '0.8',
       clusterId: clusterOf(role.name),
       federationConfig: federationOf(clusterOf(role.name)),
       peers: nodes.slice(0, nodes.indexOf(role.name)).slice(-1).map(role.urlOf),

@@ -15,7 +15,7 @@ const TOKEN = 'operators-only'.repeat(3)
 export const drainForgotten: Incident = {
   name: 'drain-forgotten',
   file: import.meta.url,
-  settings: { defaults: '0.8', mgmtEnabled: true, monitoringToken: TOKEN },
+  settings: { mgmtEnabled: true, monitoringToken: TOKEN },
   nodes: {
     'web-1': { setUp: (node) => node.register('render', () => work(10), { resources: ['cpu'] }) },
     'gpu-1': { setUp: (node) => node.register('render', () => work(10), { resources: ['gpu'] }) },
@@ -50,7 +50,6 @@ export const drainForgotten: Incident = {
 export const answersTooLarge: Incident = {
   name: 'answers-too-large',
   file: import.meta.url,
-  settings: { defaults: '0.8' },
   nodes: {
     'web-1': { settingsOf: async () => ({ peerMessageBytesMax: 500_000 }) },
     'api-1': {

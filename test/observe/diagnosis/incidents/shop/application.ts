@@ -48,7 +48,6 @@ export function shop(plan: ShopPlan): Omit<Scenario, 'file' | 'name'> {
   const replicas = onReplicas({ started: (node, role) => startReplica(node, role, plan) })
   return {
     ...replicas,
-    settings: { ...replicas.settings, defaults: '0.6' },
     programs: { outside: { run: (role) => startOutside(role, plan) } },
   }
 }

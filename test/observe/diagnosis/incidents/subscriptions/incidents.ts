@@ -67,7 +67,6 @@ export const keyDiffers: Incident = {
   name: 'key-differs',
   file: import.meta.url,
   storage: 'replicas',
-  settings: { defaults: '0.8' },
   nodes: { 'app-1': onboarding, 'app-2': onboarding },
   programs: {
     signup: {

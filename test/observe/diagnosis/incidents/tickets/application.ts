@@ -1,14 +1,6 @@
-/** A box office, which adds seats and tickets to the application of `shop`. */
+/** Administers the database of a box office, which adds seats and tickets to `shop`. */
 import type { Role } from '../harness/scenario.ts'
-import { type ShopPlan, shop } from '../shop/application.ts'
 import { execute } from '../shop/surroundings.ts'
-
-export const DEFAULTS = { defaults: '0.8' } as const
-
-export function boxOffice(plan: ShopPlan): ReturnType<typeof shop> {
-  const scenario = shop(plan)
-  return { ...scenario, settings: { ...scenario.settings, ...DEFAULTS } }
-}
 
 export function administer(role: Role, ...statements: string[]): Promise<void> {
   return execute('psql', role.databaseUrl, ...statements)

@@ -1,4 +1,5 @@
 /** Incidents between the box office and its databases. */
+
 import type { EventEmitter } from 'node:events'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,10 +7,11 @@ import { work } from '../harness/parts.ts'
 import { allOf, continues, failing, someTook, stopped } from '../harness/provocation.ts'
 import type { Incident } from '../harness/scenario.ts'
 import { inTransaction } from '../postmortems/application.ts'
+import { shop } from '../shop/application.ts'
 import { FIND_LEAK, LARGER_POOL, MORE_WORKERS, NODE_AT_FAULT, ROLL_BACK } from '../shop/clues.ts'
 import { execute } from '../shop/surroundings.ts'
 import { ALERTS, lazily, POSTGRES, REDIS, redisOf, startRedis, visit } from '../unseen/parts.ts'
-import { administer, alterRole, boxOffice } from './application.ts'
+import { administer, alterRole } from './application.ts'
 
 /**
  * The role's default isolation becomes serializable, and the application does not retry.
@@ -19,7 +21,7 @@ import { administer, alterRole, boxOffice } from './application.ts'
 export const isolationRaised: Incident = {
   name: 'isolation-raised',
   file: import.meta.url,
-  ...boxOffice({
+  ...shop({
     inside({ app, pool }) {
       app.post('/holds', async (_, response) => {
         await inTransaction(pool, async (db) => {
@@ -57,7 +59,7 @@ export const isolationRaised: Incident = {
 export const idleTransactionsEnded: Incident = {
   name: 'idle-transactions-ended',
   file: import.meta.url,
-  ...boxOffice({
+  ...shop({
     async inside({ app, node, pool, role }) {
       // Without a listener, the end of a session that is in use would crash the process.
       const events = pool as unknown as EventEmitter
@@ -102,7 +104,7 @@ export const idleTransactionsEnded: Incident = {
 export const viewRefreshBlocks: Incident = {
   name: 'view-refresh-blocks',
   file: import.meta.url,
-  ...boxOffice({
+  ...shop({
     inside({ app, pool }) {
       app.get('/seats', async (_, response) => {
         response.json((await pool.query('SELECT free FROM availability')).rows)
@@ -142,7 +144,7 @@ export const viewRefreshBlocks: Incident = {
 export const snapshotFails: Incident = {
   name: 'snapshot-fails',
   file: import.meta.url,
-  ...boxOffice({
+  ...shop({
     inside({ app, role }) {
       const redis = lazily(() => redisOf(role))
       app.post('/carts', async ({ body: { no } }, response) => {

@@ -5,7 +5,6 @@ import { failing, medianRose } from '../harness/provocation.ts'
 import type { Incident, NodePlan } from '../harness/scenario.ts'
 import { MORE_WORKERS, ROLL_BACK } from '../shop/clues.ts'
 import { ALERTS } from '../unseen/parts.ts'
-import { DEFAULTS } from './application.ts'
 
 const seating: NodePlan = {
   setUp: (node) => void node.register('seats.find', (no: number) => work(10).then(() => no)),
@@ -23,7 +22,7 @@ function peerTokens(token: string) {
 export const peerTokenReplaced: Incident = {
   name: 'peer-token-replaced',
   file: import.meta.url,
-  settings: { ...DEFAULTS, ...peerTokens('n-2026'), authTokens: { services: 'c-81f3' } },
+  settings: { ...peerTokens('n-2026'), authTokens: { services: 'c-81f3' } },
   nodes: { 'web-1': {}, 'web-2': {}, 'api-1': seating },
   programs: {
     storefront: {
@@ -52,7 +51,6 @@ export const membersScaledAway: Incident = {
   name: 'members-scaled-away',
   file: import.meta.url,
   storage: 'sqlite',
-  settings: DEFAULTS,
   nodes: { 'web-1': { isMember: true }, 'api-1': { isMember: true }, 'api-2': { isMember: true } },
   programs: {
     storefront: {
@@ -89,7 +87,6 @@ const tunnelOf = (port: number) => [`ws://127.0.0.1:${port}`]
 export const tunnelDelayed: Incident = {
   name: 'tunnel-delayed',
   file: import.meta.url,
-  settings: DEFAULTS,
   nodes: {
     'web-1': { settingsOf: async ({ httpPort }) => ({ peers: tunnelOf(httpPort) }) },
     'api-1': {
@@ -129,7 +126,6 @@ function bridgeTo(remoteClusterId: string) {
 export const partnerLimitsRequests: Incident = {
   name: 'partner-limits-requests',
   file: import.meta.url,
-  settings: DEFAULTS,
   nodes: {
     'web-1': { settingsOf: async () => ({ federationConfig: bridgeTo('venue') }) },
     'venue-1': {

@@ -1,10 +1,12 @@
 /** Incidents of the box office's providers and deploys. */
+
 import { createServer } from 'node:http'
 import type { Socket } from 'node:net'
 import { isNew } from '../causes/replicas.ts'
 import { NEW_RELEASE, work } from '../harness/parts.ts'
 import { allOf, continues, failing, stopped } from '../harness/provocation.ts'
 import type { Incident } from '../harness/scenario.ts'
+import { shop } from '../shop/application.ts'
 import {
   CHECK_SERVICE,
   LARGER_POOL,
@@ -14,7 +16,6 @@ import {
 } from '../shop/clues.ts'
 import { post, serve } from '../shop/surroundings.ts'
 import { ALERTS, visit } from '../unseen/parts.ts'
-import { boxOffice } from './application.ts'
 
 const PROVIDER = '127.0.0.11'
 
@@ -27,7 +28,7 @@ const PROVIDER = '127.0.0.11'
 export const idleConnectionsReset: Incident = {
   name: 'idle-connections-reset',
   file: import.meta.url,
-  ...boxOffice({
+  ...shop({
     inside({ app, role }) {
       app.post('/quotes', async (_, response) => {
         response.json(await post(role, PROVIDER, '/taxes', {}))
@@ -61,7 +62,7 @@ export const idleConnectionsReset: Incident = {
 export const variableMissing: Incident = {
   name: 'variable-missing',
   file: import.meta.url,
-  ...boxOffice({
+  ...shop({
     inside({ app, role }) {
       if (role.name !== 'app-4') process.env.WALLET_URL = `http://${PROVIDER}:${role.httpPort}`
       app.post('/passes', async (_, response) => {
@@ -95,7 +96,7 @@ export const variableMissing: Incident = {
 export const payoutsStayPending: Incident = {
   name: 'payouts-stay-pending',
   file: import.meta.url,
-  ...boxOffice({
+  ...shop({
     inside({ app, node, role }) {
       async function poll(): Promise<string> {
         const url = `http://${PROVIDER}:${role.httpPort}/status`
@@ -133,7 +134,7 @@ export const payoutsStayPending: Incident = {
   },
 }
 
-const admissions = boxOffice({
+const admissions = shop({
   async inside({ node, role }) {
     await node.declareQueue('scans')
     node.consume<{ code: string }>('scans', async ({ payload }) => {
