@@ -83,6 +83,7 @@ const PERSISTENT_REFUSALS: ReadonlySet<DialRefusal> = new Set<DialRefusal>([
   'refused_by_peer',
   'refused_by_federation',
   'own_id_in_use',
+  'outdated_release',
   'invalid_status',
   'self',
 ])

@@ -25,7 +25,7 @@ export const FORWARDED_IDS_MAX = 10_000
 export const RECENT_DIGESTS_MAX = 1_000
 /** The maximum number of messages waiting to be forwarded. */
 export const OUTBOX_MAX = 20_000
-/** The maximum memory of those messages, with `defaults: '0.8'`. */
+/** The maximum memory of those messages. */
 export const OUTBOX_BYTES_MAX = 32_000_000
 
 /**

@@ -5,6 +5,7 @@ import {
   createMessageBus,
   type MessageBus,
 } from '../../../../test/support/message-bus.ts'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createSynchronousTime } from '../../../../test/support/synchronous-time.ts'
 import {
   createSeededRandom,
@@ -760,7 +761,7 @@ describe('gossip in any mesh', () => {
           expect(net.members[origin]?.gossip.snapshot().state_info.pending_messages).toBe(0)
         },
       ),
-      { numRuns: 30 },
+      { numRuns: sampled(30) },
     )
   })
 })

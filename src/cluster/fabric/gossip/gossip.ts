@@ -63,8 +63,6 @@ export interface GossipOptions {
   readonly maxHops: number
   /** How long a catalog entry lives unless it is refreshed, in seconds. */
   readonly catalogTtlSeconds: number
-  /** Whether the outbox has a limit in bytes too. */
-  readonly boundsMemory?: boolean
 }
 
 export interface PublishOptions {
@@ -161,7 +159,7 @@ export class Gossip {
     this.#clock = createFabricClock(nodeId)
     this.#messages = new MessageFactory(env, nodeId, this.#clock)
     this.#remembered = createRememberedMessages(env.clock)
-    this.#outbox = createOutbox(OUTBOX_MAX, options.boundsMemory ? OUTBOX_BYTES_MAX : undefined)
+    this.#outbox = createOutbox(OUTBOX_MAX, OUTBOX_BYTES_MAX)
     this.#scheduler = createScheduler(
       { clock: env.clock, nodeId, diagnostics },
       { interval: options.intervalSeconds, fanout: options.fanout },

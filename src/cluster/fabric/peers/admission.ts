@@ -12,6 +12,7 @@ import {
   type FederationPolicy,
   STRICT_ISOLATION,
 } from './federation-decision.ts'
+import { OutdatedNodes } from './outdated-nodes.ts'
 import {
   NO_REFUSALS,
   type PeersDeps,
@@ -38,6 +39,7 @@ export class Admission {
   #isStopping = false
   /** While this is true, no peer is admitted. */
   isDetached = false
+  readonly outdated = new OutdatedNodes()
   readonly refused = { ...NO_REFUSALS }
 
   constructor(
@@ -164,7 +166,7 @@ export class Admission {
     }
     if (this.#departures.isDeparted(nodeId, instanceId))
       return { reason: 'departed', message: TEMPORARY_REFUSAL_TEXTS.departed }
-    return undefined
+    return this.outdated.refusalOf(nodeId, instanceId)
   }
 
   /**

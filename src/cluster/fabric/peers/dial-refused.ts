@@ -12,6 +12,8 @@ export type DialRefusal =
   | 'self'
   /** Another process uses this node's id. */
   | 'own_id_in_use'
+  /** The peer runs a release that is too old for this node. */
+  | 'outdated_release'
   /** The peer sent an invalid STATUS. */
   | 'invalid_status'
   /** The connection ended before the peer sent its status. */
@@ -48,6 +50,7 @@ const SENTENCES: Readonly<Record<DialRefusal, string>> = {
   departed: 'it has said goodbye',
   self: 'the url leads to this node itself',
   own_id_in_use: "it uses this node's id",
+  outdated_release: 'its release is too old',
   invalid_status: 'it sent no valid status',
   closed: 'the connection ended before it sent its status',
   timeout: 'it sent no status in time',

@@ -35,6 +35,7 @@ const DIAL_REFUSALS: Readonly<Record<RefusalReason, DialRefusal>> = {
   identity_required: 'refused_by_federation',
   identity_in_use: 'refused_by_federation',
   invalid_id: 'invalid_status',
+  outdated_release: 'outdated_release',
   too_many_peers: 'refused_by_federation',
   rate_limited: 'refused_by_federation',
   stopping: 'stopping',

@@ -10,7 +10,7 @@
  *     peers.broadcastStatus()  // once per reconcile round
  */
 import type { Connection } from '../../../core/transport/index.ts'
-import type { GoodbyeReason } from '../../../core/wire/index.ts'
+import type { FunctionEntry, GoodbyeReason } from '../../../core/wire/index.ts'
 import { AcceptedPeer } from './accepting.ts'
 import { createConfiguredNames } from './configured-names.ts'
 import type { ConnectionEvents } from './connection-events.ts'
@@ -22,6 +22,7 @@ import type { FederationDecision } from './federation-decision.ts'
 import { type DepartureEvent, Goodbyes } from './goodbyes.ts'
 import type { LinkView, OwnedLink, PeerLink, PeerSender } from './links.ts'
 import { FULL_MESH_MAX, statusRefreshMs } from './load.ts'
+import { outdatedReleaseIn } from './outdated-nodes.ts'
 import { PeerCore } from './peer-core.ts'
 import type { PeersDeps, PeersOptions, RefusalRecord } from './ports.ts'
 import { clockOffsetOf, statusSignature } from './status-frame.ts'
@@ -59,7 +60,35 @@ export class Peers {
       core.directory.apply(change)
       if (change.delta.nodes.length + change.delta.node_removals.length > 0)
         this.views.reportChanges()
+      for (const entry of change.delta.functions) this.#checkRelease(entry)
     })
+  }
+
+  /** Refuses the owner of an entry that announces an outdated release, and forgets its offers. */
+  #checkRelease(entry: FunctionEntry): void {
+    const release = outdatedReleaseIn(entry)
+    if (release === undefined) return
+    const { admission, deps, directory, env, links } = this.#core
+    const { cluster_id: clusterId, node_id: nodeId } = entry
+    const instanceId = deps.catalog.instanceOf(nodeId)
+    if (!instanceId || nodeId === deps.self.nodeId || this.isOutdated(nodeId, instanceId)) return
+    admission.outdated.add(nodeId, instanceId, release)
+    // The catalog must not be changed while it notifies its observers.
+    env.timers.after(0, () => {
+      const refusal = admission.outdated.refusalOf(nodeId, deps.catalog.instanceOf(nodeId))
+      const link = links.best(nodeId)
+      // The record may be stale, and the link may lead to the upgraded process.
+      if (refusal === undefined || (link !== undefined && link.instanceId !== instanceId)) return
+      admission.noteRefusal(refusal, link?.connection.remote ?? nodeId, nodeId, clusterId)
+      deps.catalog.departNode(nodeId, [clusterId], env.clock.wall())
+      directory.remove(nodeId)
+      this.disconnect(nodeId, refusal.message)
+    })
+  }
+
+  /** Returns whether this process of a node has announced a release that is too old. */
+  isOutdated(nodeId: string, instanceId: string | undefined): boolean {
+    return this.#core.admission.outdated.refusalOf(nodeId, instanceId) !== undefined
   }
 
   /**

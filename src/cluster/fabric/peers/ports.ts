@@ -118,6 +118,7 @@ export const NO_REFUSALS = {
   identity_required: 0,
   identity_in_use: 0,
   invalid_id: 0,
+  outdated_release: 0,
   too_many_peers: 0,
   rate_limited: 0,
   stopping: 0,

@@ -204,6 +204,11 @@ const REASONS = {
     remedy:
       'Correct cluster_id or the address of the node that dials: an id must not be empty or too long, and must not contain spaces.',
   },
+  outdated_release: {
+    code: 'peer_refused',
+    cause: 'it runs a release of mpreg before 0.8.0',
+    remedy: 'Upgrade all nodes to 0.8.0 first, and only then to a later release.',
+  },
   too_many_peers: {
     code: 'peer_refused',
     cause: 'there are as many links as there may be',

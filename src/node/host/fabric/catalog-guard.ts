@@ -20,7 +20,7 @@ import { clustersAdmitted } from './admitted-peers.ts'
 /** @param isDeparted Whether a process has announced its departure. */
 export function createCatalogGuard(
   { foreign, refusals, settings, visibility }: NodeHost,
-  isDeparted: Peers['departures']['isDeparted'],
+  isShutOut: Peers['departures']['isDeparted'],
 ): Pick<CatalogDeps, 'onRefused' | 'policy'> {
   const { clusterId, federationConfig } = settings
   const { allowedFunctionsCrossFederation, blockedFunctionsCrossFederation } =
@@ -32,7 +32,7 @@ export function createCatalogGuard(
       allowedFunctions: nameSet(allowedFunctionsCrossFederation),
       blockedFunctions: nameSet(blockedFunctionsCrossFederation),
       allowsNamespace: (kind, entry) => visibility.sourceProblem(kind, entry) === undefined,
-      allowsNode: (id, _cluster, instance) => !isDeparted(id, instance),
+      allowsNode: (id, _cluster, instance) => !isShutOut(id, instance),
     }),
     onRefused(reason, kind, subject) {
       if (kind !== 'owner' && reason === 'namespace_denied') {

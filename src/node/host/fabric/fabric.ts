@@ -38,7 +38,6 @@ import { routeKeyStore } from '../../../cluster/persistence/index.ts'
 import {
   type Cancel,
   comparableNodeUrl,
-  defaultFlagsOf,
   isDnsPeerUrl,
   isSameNodeUrl,
   type OnDemand,
@@ -148,8 +147,10 @@ export class Fabric {
     this.#host = host
     this.nodeId = nodeId
     this.#dialer = new LinkDialer(host, deps.network, nodeId)
-    const guard = createCatalogGuard(host, (id, instance) =>
-      this.peers.departures.isDeparted(id, instance),
+    const guard = createCatalogGuard(
+      host,
+      (id, instance) =>
+        this.peers.departures.isDeparted(id, instance) || this.peers.isOutdated(id, instance),
     )
     this.catalog = createCatalog({ env, nodeId, clusterId, instanceId, ...guard }, { ttlSeconds })
     const { catalog } = this
@@ -434,8 +435,8 @@ export class Fabric {
   }
 
   /**
-   * @param links On a leaf these are all links, because a leaf forwards to its hubs what nodes of
-   *   older releases in its cluster offer.
+   * @param links On a leaf these are all links, because a leaf forwards to its hubs what the Python
+   *   nodes in its cluster offer.
    */
   #createGossip(links: MeshLinks): Gossip {
     const { diagnostics, env, settings } = this.#host
@@ -455,7 +456,6 @@ export class Fabric {
         fanout: GOSSIP_FANOUT,
         maxHops: settings.fabricRoutingMaxHops,
         catalogTtlSeconds: settings.fabricCatalogTtlSeconds,
-        boundsMemory: defaultFlagsOf(settings.defaults).boundsMemory,
       },
     )
   }
