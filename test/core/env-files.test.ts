@@ -1,4 +1,5 @@
 /** The reader of `.env` files, held against the loader of Next.js. */
+
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -7,6 +8,7 @@ import path from 'node:path'
 import * as fc from 'fast-check'
 import { afterAll, expect, it } from 'vitest'
 import { readEnvFiles } from '../../src/core/env-files/index.ts'
+import { sampled } from '../support/sampled.ts'
 
 const WITH_NEXT = { 'package.json': '{"dependencies":{"next":"16"}}' }
 const base = mkdtempSync(path.join(tmpdir(), 'mpreg-env-'))
@@ -77,7 +79,7 @@ it('agrees with Next.js on generated files, and leaves the environment alone', a
       if (expected) expect(read(folder, environment)).toEqual(expected)
       else expect(() => read(folder, environment)).toThrow('refers to itself')
     }),
-    { numRuns: 200 },
+    { numRuns: sampled(200) },
   )
   expect({ ...process.env }).toEqual(before)
 })

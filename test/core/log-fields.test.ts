@@ -35,7 +35,7 @@ it.each(['Pino', 'Winston'] as const)(
     const { records, stream } = collector()
     const logger = LOGGERS[name](stream)
     const info = (text: string) => (logger as { info(text: string): void }).info(text)
-    const node = await createNode({ ...SETTINGS, defaults: '0.8' }, { logger })
+    const node = await createNode(SETTINGS, { logger })
     onTestFinished(() => node.stop())
     node.workflow('order', (run) =>
       run.step(
@@ -55,7 +55,7 @@ it.each(['Pino', 'Winston'] as const)(
     })
     await node.start()
     info('ready')
-    const client = await connect({ url: node.url, defaults: '0.8' })
+    const client = await connect({ url: node.url })
     onTestFinished(() => client.close())
     const error = (await client.call('checkout').catch((thrown) => thrown)) as MpregError
     expect(inspect(error)).toContain(`traceId: '${error.traceId}'`)

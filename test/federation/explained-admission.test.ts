@@ -13,7 +13,6 @@ async function setUp(odd: number, federation: SettingsInput['federationConfig'])
     seed: 1,
     monitored: true,
     settings: (index) => ({
-      defaults: '0.8',
       clusterId: CLUSTERS[index] as string,
       peers: index === 0 ? [] : [`ws://n${index - 1}:7000`],
       federationConfig: {

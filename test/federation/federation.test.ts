@@ -42,10 +42,10 @@ describe('calls between clusters', () => {
     expect(federation.sum((snapshot) => snapshot.reach?.rpc.loops)).toBe(0)
   })
 
-  it('have a route on a node with the recommended defaults, once another node of its cluster announces one', async () => {
+  it('have a route on a node that loads its routing late, once another node of its cluster announces one', async () => {
     const federationConfig = { federationMode: 'permissive_bridging' } as const
     const settings = [
-      { clusterId: 'alpha', defaults: '0.6' as const },
+      { clusterId: 'alpha' },
       { clusterId: 'alpha', federationConfig, peers: ['ws://n0:7000', 'ws://n2:7000'] },
       { clusterId: 'beta', federationConfig },
     ]
@@ -270,7 +270,7 @@ describe('clusters that are not admitted', () => {
       nodes: { alpha: 1, beta: 1, gamma: 1 },
       bridges: chain(['alpha', 'beta', 'gamma']),
       admitted: { alpha: [], gamma: [] },
-      settings: { enableDefaultQueue: true, defaults: '0.6' },
+      settings: { enableDefaultQueue: true },
     })
     onTestFinished(() => fabric.close())
     await fabric.settle(fabric.node(0).declareQueue('workflow.import'))

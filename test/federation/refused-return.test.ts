@@ -1,7 +1,9 @@
 /** A node that comes back with wrong settings is reported as refused, and not as stopped. */
+
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { SettingsInput } from '../../src/node/app/index.ts'
 import { createFederation } from '../cluster/fabric/clusters.ts'
+import { sampleTests } from '../support/sampled.ts'
 import { keepCalling } from './broken-hops.ts'
 
 const MISTAKES = {
@@ -41,6 +43,7 @@ async function parkAndBank(dialer: string) {
 }
 
 describe.each(['stop', 'crash'] as const)('a node that returns after a %s', (end) => {
+  sampleTests()
   it.each([
     ['allow list', 'park', 'policy_blocks_peer'],
     ['allow list', 'bank', 'policy_blocks_peer'],

@@ -1,8 +1,10 @@
 /** `explain route` and the doctor name the hop at which a route to another cluster ends. */
+
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { SettingsInput } from '../../src/node/app/index.ts'
 import { createTestFabric } from '../../src/testing.ts'
 import { createFederation } from '../cluster/fabric/clusters.ts'
+import { sampleOf } from '../support/sampled.ts'
 import { breakOneHop, keepCalling } from './broken-hops.ts'
 
 const NO_GUESSES = { fabricRouteFallbackNeighbor: false }
@@ -34,7 +36,7 @@ describe('the walk of a route', () => {
     expect(await explain('dd')).toEqual(fabric.node(0).explain.route('dd'))
   })
 
-  it.each([1, 2, 3])('names node %i within five seconds if it hangs', async (index) => {
+  it.each(sampleOf([1, 2, 3]))('names node %i within five seconds if it hangs', async (index) => {
     const { explain, fabric } = await row()
     fabric.stall(index, 60_000)
     const startMs = fabric.nowMs
@@ -98,49 +100,57 @@ describe('the walk of a route', () => {
   })
 })
 
-describe.each([true, false])('in a ring of clusters (guessing: %s), the walk', (guesses) => {
-  /** From a, the short way to d passes b and c, and the long way passes g, f and e. */
-  async function ring(of: Readonly<Record<string, SettingsInput>> = {}) {
-    const names = [...'abcdefg']
-    const { callFrom, fabric } = await createFederation({
-      nodes: Object.fromEntries(names.map((name) => [name, 1])),
-      bridges: names.map((name, at) => [name, names.at(at - 1) as string]),
-      monitored: true,
-      settings: { fabricRouteFallbackNeighbor: guesses },
-      settingsOf: (name) => of[name] ?? {},
-    })
-    onTestFinished(() => fabric.close())
-    /** Returns the outcome and its place, after checking it against a real call. */
-    async function walked() {
-      await fabric.advance(22_000)
-      const { walk } = await fabric.settle(fabric.node(0).explain.ask('route', 'd'))
-      expect((await callFrom(0, 'd')) === 'd', walk?.summary).toBe(walk?.outcome === 'arrives')
-      const place = walk?.at ? [walk.at] : (walk?.hops ?? [])
-      return `${walk?.outcome} ${place.map((hop) => hop.cluster_id).join('')}`
+describe.each(sampleOf([true, false]))(
+  'in a ring of clusters (guessing: %s), the walk',
+  (guesses) => {
+    /** From a, the short way to d passes b and c, and the long way passes g, f and e. */
+    async function ring(of: Readonly<Record<string, SettingsInput>> = {}) {
+      const names = [...'abcdefg']
+      const { callFrom, fabric } = await createFederation({
+        nodes: Object.fromEntries(names.map((name) => [name, 1])),
+        bridges: names.map((name, at) => [name, names.at(at - 1) as string]),
+        monitored: true,
+        settings: { fabricRouteFallbackNeighbor: guesses },
+        settingsOf: (name) => of[name] ?? {},
+      })
+      onTestFinished(() => fabric.close())
+      /** Returns the outcome and its place, after checking it against a real call. */
+      async function walked() {
+        await fabric.advance(22_000)
+        const { walk } = await fabric.settle(fabric.node(0).explain.ask('route', 'd'))
+        expect((await callFrom(0, 'd')) === 'd', walk?.summary).toBe(walk?.outcome === 'arrives')
+        const place = walk?.at ? [walk.at] : (walk?.hops ?? [])
+        return `${walk?.outcome} ${place.map((hop) => hop.cluster_id).join('')}`
+      }
+      return { fabric, walked }
     }
-    return { fabric, walked }
-  }
 
-  it('goes around one stopped cluster, and names one of two', async () => {
-    const { fabric, walked } = await ring()
-    expect(await walked()).toBe('arrives abcd')
-    await fabric.stop(2)
-    expect(await walked()).toBe('arrives agfed')
-    await fabric.stop(4)
-    expect(await walked()).toMatch(/^stopped [ce]$/)
-  })
+    it('goes around one stopped cluster, and names one of two', async () => {
+      const { fabric, walked } = await ring()
+      expect(await walked()).toBe('arrives abcd')
+      await fabric.stop(2)
+      expect(await walked()).toBe('arrives agfed')
+      await fabric.stop(4)
+      expect(await walked()).toMatch(/^stopped [ce]$/)
+    })
 
-  it.each<[string, number, Record<string, SettingsInput>, RegExp]>([
-    ['the destination has stopped', 3, {}, /^stopped d$/],
-    ['the other way is too long', 2, { a: { fabricRoutingMaxHops: 3 } }, /^out_of_hops a$/],
-    ['the other way relays nothing', 2, { f: { fabricRoutingEnabled: false } }, /^routing_off f$/],
-  ])('does not go in circles if %s', async (_, stopped, settings, expected) => {
-    const { fabric, walked } = await ring(settings)
-    expect(await walked()).toBe('arrives abcd')
-    await fabric.stop(stopped)
-    expect(await walked()).toMatch(expected)
-  })
-})
+    it.each<[string, number, Record<string, SettingsInput>, RegExp]>([
+      ['the destination has stopped', 3, {}, /^stopped d$/],
+      ['the other way is too long', 2, { a: { fabricRoutingMaxHops: 3 } }, /^out_of_hops a$/],
+      [
+        'the other way relays nothing',
+        2,
+        { f: { fabricRoutingEnabled: false } },
+        /^routing_off f$/,
+      ],
+    ])('does not go in circles if %s', async (_, stopped, settings, expected) => {
+      const { fabric, walked } = await ring(settings)
+      expect(await walked()).toBe('arrives abcd')
+      await fabric.stop(stopped)
+      expect(await walked()).toMatch(expected)
+    })
+  },
+)
 
 describe('the doctor', () => {
   it('reports an unknown cause only for several failures in a row', async () => {

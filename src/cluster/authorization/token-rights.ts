@@ -183,7 +183,7 @@ function refusal(caller: Caller, what: string, list: keyof Rights): Error {
   const name = knownIdentity(caller)
   return forbidden(
     name === null
-      ? `the identity of the caller behind ${caller.remote} cannot be verified, and not every token may ${what}: upgrade the nodes in between, or set token_rights.${UNPROVED}`
+      ? `the identity of the caller behind ${caller.remote} cannot be verified, and not every token may ${what}: give the nodes in between peer_auth_tokens, or set token_rights.${UNPROVED}`
       : `${name} may not ${what}: add it to "${list}" in token_rights.${name}`,
   )
 }

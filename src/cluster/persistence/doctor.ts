@@ -23,19 +23,13 @@ const storageFacts = record({
   /** The most bytes that the storage can hold, taking the disk's free space into account. */
   bytes_max: number,
   /**
-   * Absent for nodes of an older version. `kept_free_bytes` is the space that the node leaves
+   * Absent if the disk cannot be measured. `kept_free_bytes` is the space that the node leaves
    * unused on the disk.
    */
   disk: optional(record({ bytes: number, free_bytes: number, kept_free_bytes: number })),
-  /**
-   * True if the node found corruption while running. Absent if it did not, or if it runs an older
-   * version.
-   */
+  /** True if the node found corruption while running, and otherwise absent. */
   is_damaged: optional(flag),
-  /**
-   * Since when the storage has been continuously full. Absent if it is not full, or if the node
-   * runs an older version.
-   */
+  /** Since when the storage has been continuously full. Absent if it is not full. */
   full_since: optional(time),
 })
 export type StorageFacts = FactsOf<typeof storageFacts>

@@ -34,7 +34,7 @@ function exchange(known: readonly RevokedToken[] = []) {
   return { env, exchange: started, frames, link, sent }
 }
 
-it('a neighbour receives all revoked tokens when it links, unless it runs an earlier release', () => {
+it('a neighbour receives all revoked tokens when it links, unless it is a Python node', () => {
   const { exchange: one, sent } = exchange([lost])
   one.linked('near', true)
   one.linked('old', true)

@@ -7,7 +7,7 @@ import { LoginRefusedError, LoginUnavailableError } from './users-api.ts'
 
 const failure = (message: string, members: object = {}): Error =>
   Object.assign(new Error(message), members)
-const isRefusal = (error: unknown): boolean => hookFailureOf(error, 'refusal').isRefusal
+const isRefusal = (error: unknown): boolean => hookFailureOf(error).isRefusal
 const wrapped = (cause: unknown): Error => new Error('no user', { cause })
 const answered = (code: number, message: string, details?: string): Error =>
   answeredError({ code, message, details })
@@ -43,7 +43,7 @@ const OUTAGES: Record<string, unknown> = {
   'a text': 'the database is down',
 }
 
-const REFUSALS: Record<string, unknown> = {
+const UNRECOGNISED: Record<string, unknown> = {
   'a plain error': new Error('no such session'),
   'a session that is over': failure('the session has timed out', { name: 'SessionTimeoutError' }),
   'a missing row': new TypeError("Cannot read properties of undefined (reading 'id')"),
@@ -54,13 +54,16 @@ const REFUSALS: Record<string, unknown> = {
     code: '22P02',
   }),
   findUniqueOrThrow: failure('none', { name: 'PrismaClientKnownRequestError', code: 'P2025' }),
-  'a wrong signature': new errors.JWSSignatureVerificationFailed(),
   'a status of axios': failure('Request failed', { response: { status: 401 } }),
+  nothing: undefined,
+}
+
+const REFUSALS: Record<string, unknown> = {
+  'a wrong signature': new errors.JWSSignatureVerificationFailed(),
   'the 401 of a function': answered(401, 'who?'),
   'the 403 of a function': answered(403, 'banned'),
   'a status above an outage': failure('no', { status: 401, cause: new TypeError('fetch failed') }),
   'an explicit one': new LoginRefusedError('the database is down'),
-  nothing: undefined,
 }
 
 describe('an error of authenticate', () => {
@@ -68,7 +71,7 @@ describe('an error of authenticate', () => {
     const forms = [
       error,
       wrapped(wrapped(error)),
-      new AggregateError([new Error('no'), error], 'all'),
+      new AggregateError([new Error('no'), error, new LoginRefusedError('no')], 'all'),
     ]
     expect(forms.map(isRefusal)).toEqual([false, false, false])
   })
@@ -77,11 +80,16 @@ describe('an error of authenticate', () => {
     expect([error, wrapped(error)].map(isRefusal)).toEqual([true, true])
   })
 
-  it('is a refusal if its causes are a circle, or cannot be read', () => {
+  it.each(Object.entries(UNRECOGNISED))('is an outage unless a refusal follows: %s', (_, error) => {
+    const beforeRefusal = new AggregateError([error, new LoginRefusedError('no')], 'all')
+    expect([error, wrapped(error), beforeRefusal].map(isRefusal)).toEqual([false, false, true])
+  })
+
+  it('is an outage if its causes are a circle, or cannot be read', () => {
     const circle = new Error('no')
     circle.cause = circle
     const { proxy, revoke } = Proxy.revocable({}, {})
     revoke()
-    expect([circle, proxy, wrapped(proxy)].map(isRefusal)).toEqual([true, true, true])
+    expect([circle, proxy, wrapped(proxy)].map(isRefusal)).toEqual([false, false, false])
   })
 })

@@ -44,16 +44,16 @@ const INVALID_TOKEN_CODE = /^(?:ERR_JW[STE]_|ERR_JOSE_(?:ALG|NOT)_|ERR_JWKS_NO_M
 const CAUSES_MAX = 10
 
 /**
- * Codes and names are compared, because a bundler may load an error's class twice.
- * @param otherwise What an error means that is neither a known refusal nor a known outage.
+ * An unrecognised error is an outage, because a mistaken refusal would log a user out or end a
+ * subscription for good. Codes and names are compared, because a bundler may load a class twice.
  */
-export function hookFailureOf(thrown: unknown, otherwise: Verdict): HookFailure {
+export function hookFailureOf(thrown: unknown): HookFailure {
   const error = readableThrown(thrown)
   const { code } = Object(error) as Readonly<Record<string, unknown>>
   const message = printable(describeThrown(error).message, CHARACTERS_MAX)
   if (code === 'login_refused' || code === 'login_unavailable')
     return { isRefusal: code === 'login_refused', reason: message, message }
-  return { isRefusal: (verdictOf(error) ?? otherwise) === 'refusal', reason: undefined, message }
+  return { isRefusal: verdictOf(error) === 'refusal', reason: undefined, message }
 }
 
 /** The outermost error that is recognised decides. */

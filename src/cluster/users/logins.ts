@@ -1,12 +1,6 @@
 /** Runs the application's hooks, and turns their answers into admitted logins or refusals. */
 
-import {
-  type DefaultsRelease,
-  defaultFlagsOf,
-  type Env,
-  type User,
-  withTimeLimit,
-} from '../../core/base/index.ts'
+import { type Env, type User, withTimeLimit } from '../../core/base/index.ts'
 import { logOncePer, type OncePer } from '../../core/telemetry/index.ts'
 import {
   applicationTags,
@@ -89,28 +83,22 @@ const UNAVAILABLE: LoginRefusal = {
 }
 
 export class Logins {
-  /** Whether `canFollow` gets the tags of a job, and users get the keys of their runs. */
-  readonly describesRuns: boolean
   readonly #env: Env
   readonly #authenticate: NonNullable<UserOptions['authenticate']>
   readonly #canSubscribe: UserOptions['canSubscribe']
   readonly #canFollow: UserOptions['canFollow']
-  /** Released applications refuse a bad token by throwing any error. */
-  readonly #refusesByThrowing: boolean
   readonly #limits: Limits
   readonly #once: OncePer
   #pending = 0
 
   /** @param options They must contain either `authenticate` or `jwt`. */
-  constructor(env: Env, options: UserOptions, defaults: DefaultsRelease | null = null) {
+  constructor(env: Env, options: UserOptions) {
     const { authenticate, canFollow, canSubscribe, jwt, userLimits } = options
     const tokens = jwt && new JwtLogins(env, jwt)
     this.#env = env
     this.#authenticate = authenticate ?? ((login) => tokens?.authenticate(login))
     this.#canSubscribe = canSubscribe
     this.#canFollow = canFollow
-    this.describesRuns = defaultFlagsOf(defaults).describesRunsToUsers
-    this.#refusesByThrowing = !defaultFlagsOf(defaults).treatsLoginErrorsAsOutages
     this.#limits = withLimits(DEFAULT_LIMITS, userLimits)
     this.#once = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
   }
@@ -163,7 +151,7 @@ export class Logins {
     const askedMs = this.#env.clock.monotonic()
     const workflow = workflowOfQueue(queue)
     const answers = await this.#askAll('canFollow', ids, async (id) => {
-      const tags = this.describesRuns ? await tagsOf(id) : undefined
+      const tags = await tagsOf(id)
       const stored = tags && { tags: applicationTags(tags), eventKey: eventKeyOf(tags) }
       return this.#canFollow?.(user, { queue, workflow, id, owner: ownerOfJob(id)?.id, ...stored })
     })
@@ -209,9 +197,7 @@ export class Logins {
 
   /** Classifies the error of a hook, and logs it unless it is a refusal that the client is told. */
   #failed(hook: Hook, error: unknown): HookFailure {
-    // A mistaken no would log a user out, or end a subscription for good.
-    const isNo = hook === 'authenticate' && this.#refusesByThrowing
-    const failure = hookFailureOf(error, isNo ? 'refusal' : 'outage')
+    const failure = hookFailureOf(error)
     const { isRefusal, message, reason } = failure
     const subject = SUBJECTS[hook]
     if (isRefusal) {

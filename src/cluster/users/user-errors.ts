@@ -2,9 +2,9 @@
  * Keeps the server out of the errors that the application's users receive. Everything that a node
  * sends to a user passes through this filter, and so do the errors of the HTTP gateway.
  *
- * The filter reads what is about to be sent, because the error may come from another node, from an
- * earlier release, or from the stored text of a job that failed long ago. A message that the
- * application wrote passes. One that describes the server is replaced, and goes to the log instead.
+ * The filter reads what is about to be sent, because the error may come from another node, or from
+ * the stored text of a job that failed long ago. A message that the application wrote passes. One
+ * that describes the server is replaced, and goes to the log instead.
  */
 import { type Env, type LogScope, NODE_STOPPED_TEXT, printable } from '../../core/base/index.ts'
 import { logOncePer, type OncePer } from '../../core/telemetry/index.ts'
@@ -30,7 +30,7 @@ const KEY_CHARACTERS_MAX = 200
 /** A caller's error quotes that of the function. */
 const PASSED_ON = /RPC execution failed: (\w+): /
 const STACK_FRAMES = /\n(?:\t| {3})[\t ]*at .*/g
-/** Clients of all releases decide by these phrases whether and when to try again. */
+/** Clients decide by these phrases whether and when to try again. */
 const RETRY_PHRASES = new RegExp(
   `NestedCallError: |${NODE_STOPPED_TEXT}|\\bfabric_[a-z_]+|retry after [\\d.]+ s|it offers no \\w+`,
   'g',

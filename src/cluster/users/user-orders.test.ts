@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../test/support/sampled.ts'
 import type { UserOrder } from '../../core/wire/index.ts'
 import type { AdmittedLogin } from './logins.ts'
 import { type KeptOrder, ORDERS_MAX, UserOrders } from './user-orders.ts'
@@ -44,7 +45,7 @@ describe('the orders about users', () => {
         )
         expect([reason(), orders.isEmpty]).toEqual([ending?.toString(), inForce.length === 0])
       }),
-      { numRuns: 1_000 },
+      { numRuns: sampled(1_000) },
     )
   })
 

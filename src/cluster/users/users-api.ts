@@ -12,7 +12,7 @@ export interface UserOptions {
    * gateway request that presents none of the tokens in the node's settings. To refuse the login,
    * return nothing or throw a {@link LoginRefusedError}. If the hook meets an outage or takes more
    * than eight seconds, the login is refused with 503, and the client tries again. An error that
-   * the node does not recognise is an outage with `defaults: '0.6'`, and otherwise a refusal.
+   * the node does not recognise counts as an outage.
    */
   readonly authenticate?: ((login: Login) => Promised<UserGrant | null | undefined>) | undefined
   /** Accepts JSON Web Tokens as logins. Use either this option or `authenticate`. */
@@ -43,9 +43,9 @@ export interface FollowedJob {
   readonly id: string
   /** The `user` for whom it was started, if there is one. */
   readonly owner: string | undefined
-  /** With `defaults: '0.8'`, its tags. They are undefined if the job does not exist. */
+  /** Its tags. They are undefined if the job does not exist. */
   readonly tags?: Readonly<Record<string, string>> | undefined
-  /** With `defaults: '0.8'`, the key of the event that has started the run. */
+  /** The key of the event that has started the run. */
   readonly eventKey?: string | undefined
 }
 

@@ -35,21 +35,6 @@ describe('shared values', () => {
     expect(node.last(fun).options).toStrictEqual({ kwargs, idempotent: fun === 'kv_get' })
     expect(outcome).toStrictEqual({ value })
   })
-
-  it('are listed at once by a node that has no pages', async () => {
-    const { node, shared } = setUp()
-    const listed = watch(shared.list('p'))
-    await node.answer('kv_list', new Error("unexpected keyword argument 'after'"))
-    await node.answer('kv_list', { values: [{ key: 'p1' }], revision: 1 })
-    expect(node.calls.map(({ kwargs }) => kwargs)).toEqual([
-      { prefix: 'p', after: '' },
-      { prefix: 'p' },
-    ])
-    expect(listed).toEqual({ value: [{ key: 'p1' }] })
-    const refused = watch(shared.list('p'))
-    await node.answer('kv_list', new Error('forbidden'))
-    expect(refused).toEqual({ error: new Error('forbidden') })
-  })
 })
 
 describe('a lock', () => {

@@ -14,11 +14,6 @@ import type { CallOptions, Repeatable } from '../../core/client/options.ts'
 import { coordinationError } from '../../core/wire/browser.ts'
 
 const WATCH_SECONDS = 20
-/**
- * The error with which a node of an older release rejects the `after` argument. Such a node has no
- * pagination and returns all settings at once.
- */
-const NO_PAGINATION_ERROR = /unexpected keyword argument 'after'/
 
 /**
  * The functions that are not idempotent. All others can be retried safely, because they only read
@@ -60,14 +55,7 @@ export function createClientCoordination(env: Env, call: Call): Coordination {
       release: (holder) => ask('lock_release', { name, holder }),
     }),
     get: async (key) => (await ask<SharedValue | null>('kv_get', { key })) ?? undefined,
-    async list(prefix, after) {
-      try {
-        return await ask<SharedPage>('kv_list', { prefix, after })
-      } catch (error) {
-        if (!NO_PAGINATION_ERROR.test((error as Error).message)) throw error
-        return { ...(await ask<SharedPage>('kv_list', { prefix })), next: null }
-      }
-    },
+    list: (prefix, after) => ask<SharedPage>('kv_list', { prefix, after }),
     async write(key, value, revision, by) {
       const expected = {
         ...(revision !== undefined && { revision }),

@@ -28,13 +28,12 @@ const coordinationFacts = record({
   lost_storage: optional(flag),
   /** Whether the member has stopped because its stored log is an outdated copy. */
   older_log: optional(flag),
-  // The following fields are sent only by nodes of this release.
   /** The members listed in the node's settings. */
-  members: optional(listOf(text)),
+  members: listOf(text),
   /** The node's `coordination_rights` rules, as text. */
   rights: optional(text),
   /** The number of recent elections. */
-  elections: optional(number),
+  elections: number,
   /** How long the node's disk takes to persist a change. */
   disk_ms: optional(number),
   /** Whether the node is being taken out of service. */
@@ -55,7 +54,7 @@ const coordinationFacts = record({
 export type CoordinationFacts = FactsOf<typeof coordinationFacts>
 
 const nodeFacts = record({
-  /** Absent if the node is not a member or runs an older version. */
+  /** Absent if the node is not a member. */
   coordination: optional(coordinationFacts),
   /** Absent if the node stores nothing on disk. */
   storage: optional(record({ path: text })),
@@ -121,14 +120,12 @@ function withStopped(exam: Exam, member: MemberFacts) {
 function differingIn(exam: Exam): { first: MemberFacts; other: MemberFacts }[] {
   return groupsIn(exam).flatMap((group) => {
     const [first] = group as [MemberFacts]
-    const other = group.find(
-      (member) => settingsOf(member) !== settingsOf(first) && member.members !== undefined,
-    )
-    return other === undefined || first.members === undefined ? [] : [{ first, other }]
+    const other = group.find((member) => settingsOf(member) !== settingsOf(first))
+    return other === undefined ? [] : [{ first, other }]
   })
 }
 
-function settingsOf({ members = [], rights = '' }: CoordinationFacts): string {
+function settingsOf({ members, rights = '' }: CoordinationFacts): string {
   return `${members.toSorted().join(' ')} ${rights}`
 }
 
@@ -140,7 +137,7 @@ function differingSetting({ first, other }: { first: MemberFacts; other: MemberF
 /** Finds groups in which the nodes being taken out of service would leave no majority behind. */
 function breakingDrainsIn(exam: Exam): { leaving: string[]; left: string[] }[] {
   return leadersIn(exam).flatMap(({ group, leader }) => {
-    const all = leader.members ?? []
+    const all = leader.members
     const leaving = group.filter((member) => member.leaving === true).map(({ node }) => node)
     const left = all.filter((node) => !leaving.includes(node) && !leader.missing.includes(node))
     return leaving.length > 0 && 2 * left.length <= all.length ? [{ leaving, left }] : []
@@ -170,7 +167,7 @@ export const raftDoctor = doctorOf(nodeFacts, [
       `Start the members that are down${departed ? '' : ', or repair the network between them'}. A majority of the members must be able to reach each other.`,
     command: ({ node }) => shellCommand('mpreg raft status --url', node),
     causes: ({ cluster }) => [faults.leaderless(cluster), faults.callsFailing('lock_acquire')],
-    effects: ({ members = [], missing, node: own }) => [
+    effects: ({ members, missing, node: own }) => [
       ...missing.flatMap((node) => [faults.memberStopped(node), faults.nodeUnavailable(node)]),
       // The leader may be running while its messages do not arrive.
       ...members.filter((node) => node !== own).map((node) => faults.linkBroken(own, node)),
@@ -246,7 +243,7 @@ export const raftDoctor = doctorOf(nodeFacts, [
     find: (exam: Exam) =>
       leadersIn(exam)
         .map(({ leader }) => leader)
-        .filter(({ elections = 0 }) => elections > ELECTIONS_MAX),
+        .filter(({ elections }) => elections > ELECTIONS_MAX),
     severity: 'warning',
     subject: 'coordination',
     summary:

@@ -55,7 +55,7 @@ export class MemberReport {
       )) as typeof own
       return led.role === 'leader' ? { ...own, members: led.members, missing: led.missing } : own
     } catch {
-      // The leader runs an older version or has just stopped.
+      // The leader has just stopped.
       return own
     }
   }

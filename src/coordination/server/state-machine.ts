@@ -176,8 +176,7 @@ export class CoordinationMachine {
 const EMPTY: SavedState = { revision: 0, values: [], locks: [], results: [], olderResults: [] }
 
 /**
- * Parses the list of commands in an entry. In logs written before 0.2.0, an entry can be a single
- * command.
+ * Parses the list of commands in an entry. An entry of a stored log can also be a single command.
  */
 export function commandsOf(text: string): readonly Command[] {
   const commands = JSON.parse(text) as readonly Command[]

@@ -81,7 +81,7 @@ export class ClientLogin {
    * client can expect to be admitted again.
    */
   closed({ code }: CloseInfo): boolean {
-    // Signed tokens end with the general code, which older clients report.
+    // Signed tokens end with the general code.
     const isRefused =
       code === CLOSE_REFUSED + 401 ||
       (code === CLOSE_POLICY_VIOLATION && typeof this.#source === 'function')
@@ -95,8 +95,8 @@ export class ClientLogin {
     // A function usually returns the secret of a user, which no failure may leak into a proxy's
     // log.
     const isAllowed = this.#tokenInUrl ?? (!renews && !this.#currentNodes.has(url))
-    const olderNodes = authToken === undefined || isAllowed
-    const connection = await dial(url, { ...options, authToken, renews, olderNodes })
+    const mayPutTokenInUrl = authToken === undefined || isAllowed
+    const connection = await dial(url, { ...options, authToken, renews, mayPutTokenInUrl })
     if (connection.isCurrentNode) this.#currentNodes.add(url)
     this.#needsNew = false
     return connection

@@ -139,14 +139,7 @@ export function requireOption(where: string, given: object, name: string, wanted
  */
 export function connectOptions(target: string | ClientOptions, second: unknown): ClientOptions {
   const options = typeof target === 'string' ? { url: target } : target
-  if (!is.object.holds(second)) return options
-  // Release 0.2.0 ignored the second argument, so what is wrong in it must not fail the program.
-  const valid = Object.entries(second as object).filter(([name, value]) => {
-    const problem = optionProblem('connect', { [name]: value }, CONNECT)
-    if (problem !== undefined) console.warn(`mpreg ignores an option: ${problem}`)
-    return problem === undefined
-  })
-  return { ...Object.fromEntries(valid), ...options }
+  return is.object.holds(second) ? { ...(second as object), ...options } : options
 }
 
 /**

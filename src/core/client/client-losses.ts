@@ -1,6 +1,6 @@
 /**
  * The losses that only a client can see. It counts them, and reports them to its node in an extra
- * member of a heartbeat, which older nodes and Python nodes ignore.
+ * member of a heartbeat, which Python nodes ignore.
  */
 import type { Cancel, Timers } from '../base/index.ts'
 import type { ClientLoss } from '../wire/browser.ts'

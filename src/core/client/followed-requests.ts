@@ -98,13 +98,13 @@ export function createFollowed({ ask, callbacks, log, send, url }: FollowedDeps)
           throw error
         if (plainText === undefined) {
           throw new WaitUnsupportedError(
-            `${url} does not support waitFor, because it runs another implementation or an earlier release; nothing has run`,
+            `${url} does not support waitFor, because it runs another implementation; nothing has run`,
             { cause: error },
           )
         }
         if (!isNoted)
           log.warn(
-            `${url} does not send partial results, because it runs another implementation or an earlier release; calls still get their final result`,
+            `${url} does not send partial results, because it runs another implementation; calls still get their final result`,
           )
         isNoted = true
       } finally {

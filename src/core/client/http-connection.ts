@@ -40,7 +40,7 @@ const ENDINGS = /^\{"role":"(?:pubsub-unsubscribe|rpc-cancel|rpc-taken)"/
 const CLOSE_ABNORMAL = 1006
 const CONNECT_TIMEOUT_MS = 30_000
 const PROBE_TIMEOUT_MS = 5_000
-/** A node before release 0.7.0 takes no batch, and is asked about several jobs at this interval. */
+/** If a batch is too large for a proxy, its polls are sent one by one at this interval. */
 const UNBATCHED_INTERVAL_MS = 1_000
 /** With these statuses, the handler says that it has not begun a request. */
 const NOT_BEGUN: Readonly<Record<number, number>> = {
@@ -198,9 +198,8 @@ class HttpConnection implements Connection {
     if (isAnswer(reply)) return (JSON.parse(reply.text) as PollAnswers).answers
     const isAlone = polls.length === 1
     const frames = polls.map((poll) => JSON.stringify(withPollWait(poll, isAlone ? waitMs : 0)))
-    if (reply.status !== 400 && reply.status !== 413)
-      return frames.map((frame) => this.#refusalOf(frame, reply))
-    // The batch was refused for its form or its size, which says nothing about each poll.
+    if (reply.status !== 413) return frames.map((frame) => this.#refusalOf(frame, reply))
+    // The batch was refused for its size, which says nothing about each poll.
     if (!isAlone)
       await new Promise<void>((resolve) => this.#env.timers.after(UNBATCHED_INTERVAL_MS, resolve))
     return Promise.all(frames.map((frame) => this.#call(frame, [signal])))

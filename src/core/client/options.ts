@@ -22,9 +22,9 @@ export interface ClientOptions {
    */
   readonly authToken?: string | TokenSource | undefined
   /**
-   * Whether a browser may put the token into the URL after a failed handshake. Nodes up to release
-   * 0.3.0 need that, but proxies log URLs. By default, the token of a function never goes there,
-   * and a fixed token only until the client has reached a newer node at that URL.
+   * Whether a browser may put the token into the URL after a failed handshake. Python nodes need
+   * that, but proxies log URLs. By default, the token of a function never goes there, and a fixed
+   * token only until the client has reached a TypeScript node at that URL.
    */
   readonly tokenInUrl?: boolean | undefined
   /** API key (Node.js only). */

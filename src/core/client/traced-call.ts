@@ -80,7 +80,6 @@ export function clientSpan(
   const method = subject === undefined ? {} : { subject }
   const attributes = {
     'rpc.system.name': 'mpreg',
-    'rpc.system': 'mpreg',
     ...(subject !== undefined && { 'rpc.method': subject }),
   }
   return tracer.start(undefined, { event, ...method, kind: 'client', attributes })

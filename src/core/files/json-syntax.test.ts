@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../test/support/sampled.ts'
 import { isJson } from '../base/index.ts'
 import { findJsonMistake } from './json-syntax.ts'
 
@@ -85,7 +86,7 @@ describe('JSON syntax errors', () => {
         const mistake = findJsonMistake(given)
         if (mistake?.isDuplicate !== true) expect(mistake === undefined).toBe(isJson(given))
       }),
-      { numRuns: 2000 },
+      { numRuns: sampled(2000) },
     )
   })
 })

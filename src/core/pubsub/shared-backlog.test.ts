@@ -61,13 +61,13 @@ describe('the backlog of other nodes', () => {
     expect((await answer)?.messages.map(({ messageId }) => messageId)).toEqual(['1', '2'])
   })
 
-  it('names the newest message that did not fit into an answer, except to an older node', () => {
+  it('names the newest message that did not fit into an answer', () => {
     const { backlog, sent } = createNode(
       ['1', '2', '3'].map((id) => message(id, 'x'.repeat(1.5e6))),
     )
     for (const node of ['near', 'close'])
       backlog.receive(node, { id: 'q', patterns: subscription.patterns, seconds: 60 })
-    expect(sent.map(({ payload }) => payload.losses?.dropped)).toEqual([undefined, ['2']])
+    expect(sent.map(({ payload }) => payload.losses?.dropped)).toEqual([['2'], ['2']])
   })
 
   it('has unknown losses if a node does not state them, or its answer finds no room', async () => {

@@ -180,7 +180,6 @@ export class SharedBacklog {
       texts.push(text)
     }
     const messages = texts.reverse()
-    if (!this.#deps.checkedNodes().includes(from)) return { id, messages }
     const losses = this.losses(patterns, seconds)
     const omitted = kept[messages.length]
     if (omitted !== undefined) losses.dropped.push(reportedId(omitted.messageId))

@@ -23,8 +23,7 @@ import {
   type RpcRequest,
 } from '../wire/index.ts'
 
-/** `rpc.system` is the older attribute name. It is kept for dashboards that were built on it. */
-const SYSTEM = { 'rpc.system.name': 'mpreg', 'rpc.system': 'mpreg' } as const
+const SYSTEM = { 'rpc.system.name': 'mpreg' } as const
 
 /** Starts the span for a client's request. Returns undefined if the request is not traced. */
 export function requestSpan(

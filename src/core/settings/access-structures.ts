@@ -30,7 +30,7 @@ export type DiscoveryScope = (typeof discoveryScopes)[number]
 type GivenScope = DiscoveryScope | 'cluster'
 
 /**
- * A scope name, matched case-insensitively. `cluster` is an older name for `zone`, and a blank
+ * A scope name, matched case-insensitively. `cluster` is another name for `zone`, and a blank
  * string becomes null.
  */
 export function optionalScope(): Kind<DiscoveryScope | null, GivenScope | null> {

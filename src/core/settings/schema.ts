@@ -862,7 +862,7 @@ const monitoring = {
   ),
   storeEvidence: optional(
     nullable(boolean()),
-    "Keep traces and log lines in SQLite or PostgreSQL, so that they outlive their node (see docs/reference/evidence.md). It is on by default with `defaults: '0.8'`.",
+    'Keep traces and log lines in SQLite or PostgreSQL, so that they outlive their node (see docs/reference/evidence.md). It is on by default.',
   ),
   alertPreset: setting(
     oneOf(['default', 'production', 'development']),

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { parse, stringify } from 'smol-toml'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../test/support/sampled.ts'
 import type { Path } from './report.ts'
 import { locateInJson, locateInToml } from './value-positions.ts'
 
@@ -34,7 +35,7 @@ describe('line numbers in a JSON document', () => {
           ).toBe(true)
         }
       }),
-      { numRuns: 40 },
+      { numRuns: sampled(40) },
     )
   })
 })
@@ -106,7 +107,7 @@ z = 3`
           expect(parse(written)[key] ?? written).toEqual(one)
         }
       }),
-      { numRuns: 25 },
+      { numRuns: sampled(25) },
     )
   })
 

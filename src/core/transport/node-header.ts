@@ -20,7 +20,7 @@ export function nodeHeader(node: NodeIdentity | undefined): Readonly<Record<stri
 
 /**
  * Reads the node's identity from the headers. Returns undefined if the remote side is not a node,
- * or runs a release that does not send the header.
+ * or is a Python node.
  */
 export function nodeIn(headers: Readonly<Record<string, string>>): NodeIdentity | undefined {
   const [, url, name = ''] = VALUE.exec(headers[HEADER] ?? '') ?? []

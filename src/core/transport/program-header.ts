@@ -8,7 +8,7 @@ const HEADER = 'x-mpreg-program'
  * percent-encoded.
  */
 const VALUE = /^([\w.~!*'()%-]{1,300})\/(\d{1,10})@([\w.~!*'()%-]{1,300})$/
-/** A second header, which older nodes ignore, has the uptime and the release: `12/2.4.0`. */
+/** A second header has the uptime and the release: `12/2.4.0`. */
 const RUN_HEADER = 'x-mpreg-run'
 const RUN_VALUE = /^(\d{1,10})\/([\w.~!*'()%-]{0,900})$/
 const RELEASE_CHARACTERS_MAX = 100
@@ -20,7 +20,7 @@ export interface DialingProgram {
   readonly host: string
   /** The release of the application, if it names one. */
   readonly release?: string | undefined
-  /** How long the process had been running when it connected. Older clients do not say. */
+  /** How long the process had been running when it connected. */
   readonly uptimeSeconds?: number | undefined
 }
 

@@ -305,10 +305,10 @@ export interface DialOptions {
   /** Whether the client can renew its token on the open connection. */
   readonly renews?: boolean | undefined
   /**
-   * Whether a browser repeats a failed handshake in the way that older nodes need, with its token
+   * Whether a browser repeats a failed handshake in the way that Python nodes need, with its token
    * in the URL. Defaults to true.
    */
-  readonly olderNodes?: boolean | undefined
+  readonly mayPutTokenInUrl?: boolean | undefined
   readonly apiKey?: string | undefined
   /**
    * The identity of the dialing node. If the remote side rejects the credential, it uses this to

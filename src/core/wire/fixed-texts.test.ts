@@ -4,7 +4,7 @@ import * as fixedTexts from './fixed-texts.ts'
 const texts = { ...fixedTexts }
 
 /** Messages as released nodes write them, each with the data that it carries. */
-const RELEASED = [
+const PHRASES = [
   ['SIZE_LIMIT_TEXT', 'Message too large: over 1024 bytes', 1024],
   ['RETRY_AFTER_TEXT', 'OverloadedError: too many requests; retry after 0.5 s', 0.5],
   [
@@ -24,7 +24,7 @@ const RELEASED = [
 ] as const
 
 describe('the phrases that carry data', () => {
-  it.each(RELEASED)('%s is read and written as in earlier releases', (name, message, data) => {
+  it.each(PHRASES)('%s is read and written as the protocol has it', (name, message, data) => {
     expect(texts[name].read(message)).toEqual(data)
     expect(message).toContain(texts[name].write(data as never))
     expect(texts[name].read('the disk is full')).toBeUndefined()

@@ -1,10 +1,10 @@
 /**
  * The phrases that carry data inside a message, because their channel has no field for it: the
- * reason of a WebSocket close, the refusal of a link, the details of a failed call. Released nodes
- * and clients, and Python nodes, write and read them too, so their wording is part of the protocol.
+ * reason of a WebSocket close, the refusal of a link, the details of a failed call. Other nodes
+ * and clients, also those of Python, write and read them, so their wording is part of the protocol.
  *
  * Each phrase is written and read only here. Everything else in a message may be reworded. Queues
- * have codes instead, and read the texts of older nodes in systems/queue-refusals.ts. One more
+ * have codes instead, and read the texts of Python nodes in systems/queue-refusals.ts. One more
  * phrase, `NODE_STOPPED_TEXT`, is in base/time/retry.ts, because its reader is below this layer.
  */
 

@@ -1,6 +1,6 @@
 /**
  * The frames with which a node and a client renew a token, and with which a node ends a
- * subscription. Older clients ignore them.
+ * subscription.
  *
  *     node:    {"role":"auth-expiring"}
  *     client:  {"role":"auth-renew","token":"…"}

@@ -32,7 +32,7 @@ const proposalWithoutVotes = record({
 export type ProposalWithoutVotes = FactsOf<typeof proposalWithoutVotes>
 
 const proposalFacts = record({
-  /** This is absent if the node does not run proposals or runs an older version. */
+  /** This is absent if the node does not run proposals. */
   proposals_without_votes: optional(listOf(proposalWithoutVotes)),
 })
 export type ProposalFacts = FactsOf<typeof proposalFacts>

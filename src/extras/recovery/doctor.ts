@@ -24,7 +24,7 @@ const slowCluster = record({
 export type SlowCluster = FactsOf<typeof slowCluster>
 
 const recoveryFacts = record({
-  /** This is absent if the node has no links to other clusters or runs an older version. */
+  /** This is absent if the node has no links to other clusters. */
   slow_clusters: optional(listOf(slowCluster)),
 })
 export type RecoveryFacts = FactsOf<typeof recoveryFacts>

@@ -26,12 +26,11 @@ export type ToolOption =
       readonly default: number
       readonly min: number
     }
-  /** A list option can be repeated. `alias` is an older name of the option. */
+  /** A list option can be repeated. */
   | {
       readonly kind: 'list'
       readonly value: string
       readonly help: string
-      readonly alias?: string
       readonly isRequired?: true
     }
 

@@ -1,4 +1,5 @@
 /** Tests that locks and shared settings in PostgreSQL keep the promises of a Raft group. */
+
 import { Pool } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { type Coordination, connect, createNode, type Node } from '../../../src/index.ts'
@@ -7,6 +8,7 @@ import {
   isPostgresNeeded,
   type PostgresServer,
 } from '../../node/storage/postgres-server.ts'
+import { sampled } from '../../support/sampled.ts'
 import { compareWithRaft, openRequests, PATIENT_MS } from './compare-with-raft.ts'
 
 describe.runIf(isPostgresNeeded)('coordination in PostgreSQL', { timeout: 120_000 }, () => {
@@ -41,7 +43,7 @@ describe.runIf(isPostgresNeeded)('coordination in PostgreSQL', { timeout: 120_00
   }
 
   it('gives the same locks and values as the state machine of Raft', () =>
-    compareWithRaft(server.url, { numRuns: 15, seed: 1 }))
+    compareWithRaft(server.url, { numRuns: sampled(15), seed: 1 }))
 
   it('lets one holder work at a time, with rising tokens', async () => {
     const tokens: number[] = []

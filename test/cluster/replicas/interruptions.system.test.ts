@@ -166,50 +166,40 @@ describe.runIf(isPostgresNeeded)('a replica', () => {
     })
   })
 
-  it('lets a reader of output resume with the offsets of one that has other defaults', async () => {
+  it('lets a reader of output resume with the offsets of another replica', async () => {
     const settings = {
       databaseUrl: server.url,
       host: '127.0.0.1',
       port: 0,
       monitoringEnabled: false,
     }
-    const plain = await createNode({
-      ...settings,
-      clusterId: 'output',
-      logLevel: 'ERROR',
-      defaults: '0.6',
-    })
-    const checked = await createNode({
-      ...settings,
-      clusterId: 'output',
-      logLevel: 'ERROR',
-      defaults: '0.7',
-    })
-    for (const node of [plain, checked]) {
+    const create = () => createNode({ ...settings, clusterId: 'output', logLevel: 'ERROR' })
+    const [one, other] = [await create(), await create()]
+    for (const node of [one, other]) {
       onTestFinished(() => node.stop())
       await node.start()
       await node.declareQueue('chat')
     }
-    plain.consume('chat', ({ output }) => output.write('a').then(() => output.write('b')))
-    const { id } = await plain.submit('chat', null)
+    one.consume('chat', ({ output }) => output.write('a').then(() => output.write('b')))
+    const { id } = await one.submit('chat', null)
     for (const [first, second] of [
-      [plain, checked],
-      [checked, plain],
+      [one, other],
+      [other, one],
     ] as const) {
       const [head, ...rest] = await all(first.job('chat', id).output())
       const after = Number(head?.offset)
-      expect(after > 2 ** 52).toBe(first === checked)
+      expect(after).toBeGreaterThan(2 ** 52)
       expect(await all(second.job('chat', id).output({ after }))).toEqual(rest)
     }
   })
 
   describe('that starts', () => {
-    async function create(databaseUrl: string, defaults: '0.6' | '0.7' = '0.7') {
+    async function create(databaseUrl: string) {
       const waiting = Promise.withResolvers<void>()
       const logSink = (line: unknown) =>
         void (JSON.stringify(line).includes('waits for its database') && waiting.resolve())
       const settings = { host: '127.0.0.1', port: 0, monitoringEnabled: false }
-      const node = await createNode({ ...settings, databaseUrl, defaults }, { logSink })
+      const node = await createNode({ ...settings, databaseUrl }, { logSink })
       onTestFinished(() => node.stop())
       return { node, waiting: waiting.promise }
     }
@@ -229,12 +219,10 @@ describe.runIf(isPostgresNeeded)('a replica', () => {
       await node.stop()
     })
 
-    it('can be stopped while it waits, and does not wait with earlier defaults', async () => {
+    it('can be stopped while it waits', async () => {
       await using proxy = await TcpProxy.start(server.url)
       proxy.cut()
       const unavailable = { code: 'storage_unavailable' }
-      const earlier = await create(proxy.url, '0.6')
-      await expect(earlier.node.start()).rejects.toMatchObject(unavailable)
       const { node, waiting } = await create(proxy.url)
       const failure = node.start().catch((error: unknown) => error)
       await waiting
@@ -245,7 +233,7 @@ describe.runIf(isPostgresNeeded)('a replica', () => {
     it('inside Next.js lets no request wait for the database', async () => {
       await using proxy = await TcpProxy.start(server.url)
       proxy.cut()
-      const settings = { defaults: '0.7', host: '127.0.0.1', port: 0 } as const
+      const settings = { host: '127.0.0.1', port: 0 } as const
       const keeper = new NodeKeeper({ databaseUrl: proxy.url, settings })
       await expect(keeper.node()).rejects.toMatchObject({ cause: { code: 'storage_unavailable' } })
       keeper.beginStop()

@@ -3,8 +3,8 @@ import { expect, it } from 'vitest'
 import type { AttachOptions, ServerMethods } from '../../../src/index.ts'
 import { listRuns, startSite } from './users-world.ts'
 
-async function withCarts(defaults: '0.7' | '0.8', canFollow: AttachOptions['canFollow']) {
-  const { logIn, node } = await startSite({ canFollow }, { defaults })
+async function withCarts(canFollow: AttachOptions['canFollow']) {
+  const { logIn, node } = await startSite({ canFollow })
   node.workflow('cart', () => {}, {
     on: { event: 'added', key: 'cart' },
     cancelOn: { event: 'left', match: 'user' },
@@ -19,7 +19,7 @@ async function withCarts(defaults: '0.7' | '0.8', canFollow: AttachOptions['canF
 
 it("lets canFollow decide by a run's tags, and gives each row its key", async () => {
   const asked: unknown[] = []
-  const user = await withCarts('0.8', ({ id }, { eventKey, tags }) => {
+  const user = await withCarts(({ id }, { eventKey, tags }) => {
     asked.push([eventKey, tags])
     return tags?.tenant === id
   })
@@ -34,10 +34,4 @@ it("lets canFollow decide by a run's tags, and gives each row its key", async ()
   ])
   const { runs } = await listRuns(user, { workflow: 'cart' })
   expect(runs.map(({ eventKey, tags }) => [eventKey, tags])).toEqual([['cart:acme', {}]])
-})
-
-it('shows no key to the users of an older program', async () => {
-  const user = await withCarts('0.7', (_, job) => !('tags' in job))
-  const { runs } = await listRuns(user, { workflow: 'cart' })
-  expect(runs.map((run) => 'eventKey' in run)).toEqual([false, false])
 })

@@ -191,7 +191,7 @@ describe("a browser's failed handshake", () => {
     ['a fixed token that must stay out of URLs', { authToken: 'a', tokenInUrl: false }, ['/']],
     ['the token of a function', { authToken: () => 'a' }, ['/']],
   ])(
-    'is repeated in the way of older nodes only if that is allowed: %s',
+    'is repeated in the way of Python nodes only if that is allowed: %s',
     async (_what, options, expected) => {
       const urls: unknown[] = []
       const proxy = createServer(({ url }, response) => {

@@ -3,10 +3,8 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect as connectInBrowser } from '../../../src/client.ts'
 import type * as Mpreg from '../../../src/index.ts'
 import { connect } from '../../../src/index.ts'
-import { listen, pagesServer, QUIET, startNode } from '../../node/web/web-world.ts'
-import { buildRelease } from '../../releases/releases.ts'
+import { startNode } from '../../node/web/web-world.ts'
 import { skipBrowser, startChromium } from '../../support/chromium.ts'
-import { tested } from '../../support/matrix.ts'
 import { nginx, startNginx } from '../../support/nginx.ts'
 import { startSite } from './users-world.ts'
 
@@ -28,25 +26,6 @@ describe("a browser's client with a long token", () => {
       status: 401,
     })
   })
-
-  it.for(tested('0.4.0'))(
-    'logs in at a node of %s, which never takes it for an anonymous visitor',
-    async (version) => {
-      const released: typeof Mpreg = await import(buildRelease(version).module('index.js'))
-      const node = await released.createNode(QUIET)
-      onTestFinished(() => node.stop())
-      node.register('who', ({ caller }) => caller.user?.id, { withCall: true })
-      const server = pagesServer()
-      node.attach(server, {
-        authenticate: ({ token }) => ({ id: `${token?.length ?? 'visitor'}`, call: ['who'] }),
-      })
-      await node.start()
-      const url = `ws://${await listen(server)}/mpreg`
-      const client = await connectInBrowser({ url, authToken: () => tokenOfLength(7_000) })
-      expect(await client.call('who')).toBe('7000')
-      await client.close()
-    },
-  )
 })
 
 describe('a token that is too long', () => {

@@ -2,6 +2,7 @@
  * Generates the privacy tests. In each way to read or write, every visitor tries to reach the data
  * of every user. The owner must succeed, and every other visitor must be refused.
  */
+
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -24,6 +25,7 @@ import {
 import { jobWaiterHeaders } from '../../../src/jobs/wire/index.ts'
 import { CAUSE, chargeCard } from '../../jobs/queue/job-errors.ts'
 import { OWN_GLOBALS, post } from '../../node/web/web-world.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { until } from './users-world.ts'
 
 export interface Fabric {
@@ -299,8 +301,13 @@ const FORBIDDEN: Readonly<Record<string, (client: Client) => Promise<unknown>>> 
 const REFUSAL = /may not|forbidden(?!\? false)|this user has no job/
 
 /** @param start Starts the nodes. The worker must have queues. */
-export function describePrivacy(where: string, start: () => Promise<Fabric>): void {
+export function describePrivacy(
+  where: string,
+  start: () => Promise<Fabric>,
+  { isSampled = true } = {},
+): void {
   describe(`the users of an application, ${where}`, () => {
+    if (isSampled) sampleTests()
     const server = createServer()
     let world: World
     const clientsOf = ({ client, overHttp }: Visitor) => [client, overHttp]

@@ -10,7 +10,9 @@ describePrivacy('at one node', async () => {
   await node.start()
   return { entry: node, worker: node, publisher: node, stop: () => node.stop() }
 })
-describePrivacy('over a hop between nodes with tokens', () => twoNodes(PEER_TOKENS))
+describePrivacy('over a hop between nodes with tokens', () => twoNodes(PEER_TOKENS), {
+  isSampled: false,
+})
 describePrivacy('over a hop between nodes without credentials', () => twoNodes({}))
 
 async function twoNodes(credentials: object): Promise<Fabric> {

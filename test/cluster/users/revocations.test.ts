@@ -1,8 +1,10 @@
 /** Which tokens a revocation refuses, given that issuers write `iat` in whole seconds. */
+
 import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, createNode } from '../../../src/index.ts'
 import { connected, QUIET } from '../../node/web/web-world.ts'
+import { sampled } from '../../support/sampled.ts'
 import { linked, tokenOf, until } from './users-world.ts'
 import { createWorld } from './virtual-world.ts'
 
@@ -33,7 +35,7 @@ describe('an awaited revocation', () => {
         expect(await outcomeOf(url, id, after)).toBe('admitted')
         expect(waitedMs).toBeLessThan(clockSkewSeconds * 1000 + 1_050)
       }),
-      { numRuns: 30 },
+      { numRuns: sampled(30) },
     )
   })
 

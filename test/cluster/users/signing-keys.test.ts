@@ -1,4 +1,5 @@
 /** The keys of a real provider on the loopback address, in virtual time. */
+
 import { generateKeyPairSync } from 'node:crypto'
 import { createServer } from 'node:http'
 import * as fc from 'fast-check'
@@ -9,6 +10,7 @@ import { createRealEnv, createVirtualTime } from '../../../src/core/base/index.t
 import type { JwtOptions } from '../../../src/index.ts'
 import { listen, pagesServer, startNode } from '../../node/web/web-world.ts'
 import { logLines } from '../../support/log-lines.ts'
+import { sampled } from '../../support/sampled.ts'
 import { until } from './users-world.ts'
 
 type Mode = 'up' | 'down' | 'garbage' | 'huge' | 'hangs'
@@ -89,7 +91,7 @@ describe('the keys of a provider', () => {
           expect(await statusOf(kid)).toBe(expected)
         }
       }),
-      { numRuns: 60 },
+      { numRuns: sampled(60) },
     )
   })
 

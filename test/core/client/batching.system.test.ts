@@ -2,6 +2,7 @@
  * Batching never changes the outcome. A program that hands over many messages in one turn gets the
  * same answers, and its messages arrive in the same order, as one that awaits each of them.
  */
+
 import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
@@ -15,6 +16,7 @@ import {
 } from '../../../src/index.ts'
 import { waitUntil } from '../../../src/tools/testing/wait-until.ts'
 import { start, stopAll } from '../../jobs/queue/job-nodes.ts'
+import { sampled } from '../../support/sampled.ts'
 
 /** Smaller than a full batch of sends, and larger than any single message below. */
 const FRAME_BYTES_MAX = 40_000
@@ -144,7 +146,7 @@ describe.each([
         expect(await arrivals(closed.name, accepted.length)).toEqual(accepted)
       },
     )
-    await fc.assert(property, { numRuns: 8, endOnFailure: true })
+    await fc.assert(property, { numRuns: sampled(8), endOnFailure: true })
   })
 })
 

@@ -368,7 +368,7 @@ it('a progress callback that throws does not affect the call', async () => {
   }
   const streams = [
     clients[0]?.streamWith({ onProgress }, 'sort'),
-    nodes[0]?.commands.streamWith({ onProgress }, 'sort'),
+    nodes[0]?.streamWith({ onProgress }, 'sort'),
   ]
   expect(await Promise.all(streams.map((stream) => stream?.result))).toEqual(['sorted', 'sorted'])
   expect(toConsole.mock.calls.join()).toContain('onProgress failed')

@@ -84,7 +84,7 @@ describe('a contract with rich values', () => {
     const parts = await made.fabric.settle(collect(client.stream('twice', VALUE)))
     expect(parts).toStrictEqual([VALUE, VALUE])
     const node = made.fabric.node(0)
-    for (const own of [node.stream('twice', VALUE), node.commands.stream('twice', VALUE)])
+    for (const own of [node.stream('twice', VALUE), node.streamWith({}, 'twice', VALUE)])
       expect(await made.fabric.settle(collect(own))).toStrictEqual(parts)
     expect(await made.fabric.settle(client.call('twice', VALUE))).toStrictEqual([VALUE, VALUE])
   })

@@ -23,7 +23,7 @@ it('marks a Python node as the end of the view, and sends it no trace id', async
     peer.say({ ...response, payload: { ...message, message_id: request_id, payload, headers } })
   }
   const node = await createNode({
-    ...{ defaults: '0.8', host: '127.0.0.1', port: 0, monitoringPort: 0 },
+    ...{ host: '127.0.0.1', port: 0, monitoringPort: 0 },
     ...{ clusterId: 'p2p', logLevel: 'CRITICAL' },
   })
   onTestFinished(async () => {

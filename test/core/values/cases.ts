@@ -150,10 +150,6 @@ const CALLS: Readonly<Record<string, Case>> = {
   stream: async ({ api }) => only(await hand((value) => api.stream('mirror', value)).result),
   streamWith: async ({ api }) =>
     only(await hand((value) => api.streamWith({ kwargs: { value } }, 'mirror')).result),
-  'commands.stream': async ({ api }) =>
-    only(await hand((value) => api.commands.stream('mirror', value)).result),
-  'commands.streamWith': async ({ api }) =>
-    only(await hand((value) => api.commands.streamWith({}, 'mirror', value)).result),
   'call.report': async ({ node }) => {
     inside.work = (call: Call) => hand((value) => call.report(value))
     return only(await first(node.stream('inside')))

@@ -11,7 +11,6 @@ import { addReceivers, SLOW_CONTRACT } from './receivers.ts'
 import { walkMethods } from './walk.ts'
 
 const SETTINGS = {
-  defaults: '0.6',
   enableDefaultCache: true,
   enableDefaultQueue: true,
   enableLedger: true,
@@ -42,7 +41,7 @@ describe.for([
 
   describe('a node', () => walkMethods(() => ({ api: node, node })))
 
-  const options = { contract, defaults: '0.6' } as const
+  const options = { contract }
   describe.for(
     Object.entries({
       'a client': (url: string) => connect({ ...options, url }),

@@ -13,7 +13,7 @@ describe.runIf(isPostgresNeeded)('on PostgreSQL', { timeout: 120_000 }, () => {
   let url: string
   beforeAll(async () => {
     url = await database.another()
-    node = await startNode(url, { defaults: '0.6', queuePreset: 'standard' })
+    node = await startNode(url, { queuePreset: 'standard' })
     await addReceivers(node)
   })
   afterAll(() => node.stop())

@@ -4,7 +4,6 @@
  *
  *     node test/tools/simulator/quiet-traffic.ts --nodes 100 --beside DIR
  */
-import { existsSync } from 'node:fs'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
@@ -27,19 +26,10 @@ if (values.beside !== undefined) {
 }
 
 async function bytesPerSecond(checkout: string): Promise<number> {
-  /** The second name is that of the same file up to release 0.5.0. */
-  const load = (...names: string[]) => {
-    const [file = ''] = names.map((name) => path.resolve(checkout, 'src', name)).filter(existsSync)
-    return import(pathToFileURL(file).href)
-  }
-  const { connectWith }: typeof import('../../../src/client.ts') = await load(
-    'client.ts',
-    'client/index.ts',
-  )
-  const { createFabric }: typeof import('../../../src/tools/sim/index.ts') = await load(
-    'tools/sim/index.ts',
-    'sim/index.ts',
-  )
+  const load = (name: string) => import(pathToFileURL(path.resolve(checkout, 'src', name)).href)
+  const { connectWith }: typeof import('../../../src/client.ts') = await load('client.ts')
+  const { createFabric }: typeof import('../../../src/tools/sim/index.ts') =
+    await load('tools/sim/index.ts')
   using fabric = await createFabric(
     { connect: connectWith },
     { nodes, seed: 1, monitored: true, network: { exactBytes: true } },

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { RawJson } from '../../../core/wire/index.ts'
 import { Replication } from '../fabric/replication.ts'
@@ -121,7 +122,7 @@ describe('a value that replaces one written by the same node', () => {
         }))
         expect(now).toEqual(before)
       }),
-      { numRuns: 60 },
+      { numRuns: sampled(60) },
     )
   })
 

@@ -362,8 +362,7 @@ export class StoredCopies implements Copies {
     if (seenMs !== undefined) {
       this.downMs = Math.max(0, this.#clock.wall() * 1000 - Number(seenMs))
       const [lastMs, atMs] = ((await this.#keys.get(STATE, TIME, this.#nowMs())) ?? '').split(' ')
-      // Release 0.2 records only the wall clock time, and may have run since the storage time was
-      // last saved.
+      // A storage may hold only the wall clock time, or a storage time that was saved before it.
       this.#aheadMs =
         Number(atMs === seenMs ? lastMs : seenMs) + this.downMs - this.#clock.monotonic()
     }

@@ -37,7 +37,7 @@ type Head = readonly [
   writer: string,
   clock: VectorClock,
   apartLength: number,
-  /** Release 0.2 does not write this element, and ignores it when reading. */
+  /** The first form of a stored row ends before this element. */
   bornAt?: number,
 ]
 

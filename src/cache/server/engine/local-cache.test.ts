@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { LocalCache, type LocalCacheOptions } from './local-cache.ts'
 
 let nowMs = 0
@@ -140,7 +141,7 @@ describe('local cache', () => {
             expect(cache.bytes).toBeLessThanOrEqual(200)
           }
         }),
-        { numRuns: 100 },
+        { numRuns: sampled(100) },
       )
     },
   )

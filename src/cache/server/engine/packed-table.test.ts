@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { type Codec, PackedTable } from './packed-table.ts'
 import { hashOf } from './slot-index.ts'
 import { NONE } from './slot-lists.ts'
@@ -88,6 +89,6 @@ it('contains exactly what was put in it', async () => {
           expect(table.valueAt(table.find(key, table.hash(key)), key)).toBe(value)
       },
     ),
-    { numRuns: 60 },
+    { numRuns: sampled(60) },
   )
 })

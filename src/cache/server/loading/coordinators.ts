@@ -29,11 +29,6 @@ export interface CoordinatorsDeps {
 }
 
 const LEASE_FUNCTION = 'cache_lease'
-/**
- * The function version used up to release 0.2, whose requests do not say when the entry last
- * changed.
- */
-const LEASE_VERSION_FIRST = '1.0.0'
 const LEASE_VERSION = '1.1.0'
 const LEASE_END_FUNCTION = 'cache_lease_end'
 
@@ -60,16 +55,13 @@ export function createCoordinators(deps: CoordinatorsDeps) {
     fun: string,
     args: readonly unknown[],
     timeoutMs: number,
-    latestArgs: readonly unknown[] = [],
   ): Promise<string | undefined> {
     const joined = fabric()
     const entry = joined?.catalog.functionsNamed(fun).find(({ node_id }) => node_id === target)
     if (joined === undefined || entry === undefined) return undefined
-    const isOlder = entry.identity.version === LEASE_VERSION_FIRST
-    const given = isOlder ? args : [...args, ...latestArgs]
     let answer: unknown
     try {
-      answer = await joined.callNode(entry, { args: given }, ownCall(env, caller, fun, timeoutMs))
+      answer = await joined.callNode(entry, { args }, ownCall(env, caller, fun, timeoutMs))
     } catch {
       // The node is down or too slow.
     }
@@ -98,8 +90,8 @@ export function createCoordinators(deps: CoordinatorsDeps) {
       const { asker, changedAt, freshness, key } = question
       const { missSeconds, staleSeconds, ttlSeconds } = freshness
       const name = [key.namespace, key.identifier, key.version]
-      const args = [...name, asker, ttlSeconds, staleSeconds, missSeconds]
-      const text = await call(target, LEASE_FUNCTION, args, ANSWER_MS + ROUND_TRIP_MS, [changedAt])
+      const args = [...name, asker, ttlSeconds, staleSeconds, missSeconds, changedAt]
+      const text = await call(target, LEASE_FUNCTION, args, ANSWER_MS + ROUND_TRIP_MS)
       return text === undefined ? undefined : readAnswer(text, target, clock)
     },
 
@@ -172,7 +164,7 @@ export function leaseFunctions({
           ttl_seconds: 'float | None',
           stale_seconds: 'float',
           miss_seconds: 'float',
-          changed_at: { type: 'float', default: 0 },
+          changed_at: 'float',
         },
         returns: 'str',
         doc: {

@@ -38,7 +38,7 @@ export interface HeldVersion {
 }
 
 export interface CacheNodeFacts {
-  /** Absent if the node has no cache or runs an older version. */
+  /** Absent if the node has no cache. */
   readonly cache?: CacheFacts
 }
 

@@ -52,7 +52,7 @@ type Outcome = Pick<CacheResponse, 'status' | 'cache_level' | 'entry' | 'error_m
 type Operation = (request: CacheRequest) => Outcome | Promise<Outcome>
 
 const MISS: Outcome = { status: 'miss' }
-/** The speed of each level as a fraction of the best possible, which older applications display. */
+/** The speed of each level as a fraction of the best possible, which Python clients expect. */
 const EFFICIENCY: Readonly<Record<CacheLevel, number>> = { L1: 1, L2: 0.9, L3: 0.8, L4: 0.8 }
 
 export class CacheRequests {

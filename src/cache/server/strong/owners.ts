@@ -109,7 +109,7 @@ export function differentMembers(
   return `cache_members differ: ${nodeId} has ${listed(members)}, and the node that asks has ${listed(theirs)}. Set the same list on all nodes`
 }
 
-export const HOME_FUNCTION = 'cache_at_home'
+const HOME_FUNCTION = 'cache_at_home'
 
 /**
  * Returns the RPC function through which other nodes run strong operations on this node.

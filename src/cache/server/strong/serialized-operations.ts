@@ -24,7 +24,7 @@ import {
 import { CacheHomeError } from '../errors.ts'
 import type { Replication } from '../fabric/replication.ts'
 import { cacheKeyOf, keyText } from '../keys.ts'
-import { differentMembers, HOME_FUNCTION } from './owners.ts'
+import { differentMembers } from './owners.ts'
 import { nodesWith, rendezvous } from './rendezvous.ts'
 
 export interface DecidingDeps {
@@ -40,8 +40,6 @@ export interface DecidingDeps {
   readonly others: () => Pick<Replication, 'latestChange' | 'learn'> | undefined
   /** Runs an operation as the node responsible for its key. */
   decide(request: CacheRequest): Promise<CacheResponse>
-  /** Runs an operation on this node's own copies, as nodes of earlier releases do. */
-  runHere(request: CacheRequest): Promise<CacheResponse>
 }
 
 const DECIDE_FUNCTION = 'cache_decide'
@@ -92,11 +90,11 @@ export class SerializedOperations {
     return rendezvous(text, nodes.difference(tried)) ?? nodeId()
   }
 
-  #entryOf(node: string, name: string): FunctionEntry | undefined {
+  #entryOf(node: string): FunctionEntry | undefined {
     const url = comparableNodeUrl(node)
     return this.#deps
       .fabric()
-      ?.catalog.functionsNamed(name)
+      ?.catalog.functionsNamed(DECIDE_FUNCTION)
       .find(({ node_id }) => comparableNodeUrl(node_id) === url)
   }
 
@@ -111,7 +109,7 @@ export class SerializedOperations {
     isPassedOn: boolean,
   ): Promise<CacheResponse | undefined> {
     const joined = this.#deps.fabric()
-    const entry = this.#entryOf(node, DECIDE_FUNCTION)
+    const entry = this.#entryOf(node)
     if (joined === undefined || entry === undefined) return undefined
     if (joined.nodeProblem(entry.node_id) !== undefined) return undefined
     const known = this.#deps.others()?.latestChange(text)
@@ -170,10 +168,6 @@ export class SerializedOperations {
   async #runAtMember(request: CacheRequest, text: string): Promise<CacheResponse> {
     const member = rendezvous(text, this.#deps.members) as string
     if (member === comparableNodeUrl(this.#deps.nodeId())) return this.#deps.decide(request)
-    const isOlderRelease =
-      this.#entryOf(member, DECIDE_FUNCTION) === undefined &&
-      this.#entryOf(member, HOME_FUNCTION) !== undefined
-    if (isOlderRelease) return this.#deps.runHere(request)
     const response = await this.#ask(member, request, text, false)
     if (response !== undefined) return response
     throw new CacheHomeError(

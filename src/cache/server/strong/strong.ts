@@ -70,7 +70,6 @@ export function createStrongOperations(deps: StrongOperationsDeps): StrongOperat
     fabric,
     others: deps.others,
     decide: members.length > 0 ? performAtHome : performHere,
-    runHere: performHere,
   })
   const homes = createHomes({
     env,

@@ -14,6 +14,7 @@ import {
   serviceSample,
   topicSample,
 } from '../../../../test/support/catalog-entries.ts'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv, parseConstraint, TopicTrie } from '../../../core/base/index.ts'
 import {
   type CatalogDelta,
@@ -578,7 +579,7 @@ describe('any sequence of deltas', () => {
           }
         },
       ),
-      { numRuns: 150 },
+      { numRuns: sampled(150) },
     )
   })
 

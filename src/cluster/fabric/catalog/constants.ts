@@ -8,7 +8,7 @@ export const CATALOG_TTL_SECONDS = 120
 
 /**
  * The maximum number of entries of one node. It is half of the total limit, so that a broken or
- * hostile node leaves room for others. Nodes up to version 0.2.0 accept 20,000.
+ * hostile node leaves room for others.
  */
 export const ENTRIES_PER_OWNER_MAX = 100_000
 /**

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { functionSample } from '../../../../test/support/catalog-entries.ts'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { keyText } from './kinds.ts'
 import { OwnerRecord } from './owner-record.ts'
 
@@ -54,7 +55,7 @@ describe('a record of many entries', () => {
           }
         },
       ),
-      { numRuns: 60 },
+      { numRuns: sampled(60) },
     )
   })
 })

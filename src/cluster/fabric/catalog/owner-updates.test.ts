@@ -11,6 +11,7 @@ import {
   SELF,
   topicSample,
 } from '../../../../test/support/catalog-entries.ts'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv, type VirtualEnv } from '../../../core/base/index.ts'
 import type { FunctionEntry } from '../../../core/wire/index.ts'
 import type { Catalog, CatalogChange } from './catalog-api.ts'
@@ -466,7 +467,7 @@ describe('any order of owner updates', () => {
           }
         },
       ),
-      { numRuns: 100 },
+      { numRuns: sampled(100) },
     )
   })
 

@@ -194,8 +194,7 @@ export function heardBeat(
   )
     return false
   if (beat === record.beat) {
-    // This heartbeat may first have arrived through a node of an older release, which drops the
-    // report.
+    // This heartbeat may first have arrived in a stamp without its report.
     if (report !== undefined && record.beatReport === undefined) record.noteReport(report)
     return false
   }

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv, type VirtualEnv } from '../../../core/base/index.ts'
 import {
   type MembershipEvent,
@@ -278,7 +279,7 @@ describe('a claim from another node', () => {
           expect(viewAfter(shuffled)).toEqual(viewAfter(events))
         },
       ),
-      { numRuns: 60 },
+      { numRuns: sampled(60) },
     )
   })
 

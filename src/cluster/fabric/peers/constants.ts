@@ -16,17 +16,11 @@ export const REFERENCE_FRAME_BYTES_MAX = 900_000
 export const REFERENCE_FRAME_BYTES_HARD_MAX = 1024 * 1024
 
 /**
- * A node with extensions sends its status after each change, and at least once in this many
- * milliseconds. That is below the 30 s within which each direction of a link must carry a frame (a
- * node of the Python implementation closes a link after 60 s without one).
+ * A node sends its status to a peer with `status/1` after each change, and at least once in this
+ * many milliseconds. Their gossip already shows that they are alive, and the rest of a status
+ * rarely changes. Python nodes get a status in every round.
  */
-export const STATUS_REFRESH_MS = 20_000
-/**
- * The status refresh interval between nodes with `status/1`, in milliseconds. It is longer because
- * their gossip already shows that they are alive, and the rest of a status rarely changes. Older
- * releases consider a status outdated after 125 s.
- */
-export const STATUS_REST_REFRESH_MS = 100_000
+export const STATUS_REFRESH_MS = 100_000
 /**
  * Status changes within this many milliseconds are combined into one frame, because clients can
  * connect and disconnect many times a second.

@@ -82,8 +82,8 @@ export class Goodbyes {
     if (from !== undefined && from.nodeId !== nodeId) return 'third_party'
     const known = this.#knownInstance(nodeId)
     if (known === '' || known === instanceId) return undefined
-    // An identified peer may omit its instance id, as older nodes do. On a new connection, the
-    // instance id is the only proof of the sender's identity.
+    // An identified peer may omit its instance id, as a Python node may. On a new connection,
+    // the instance id is the only proof of the sender's identity.
     return from !== undefined && instanceId === '' ? undefined : 'foreign_instance'
   }
 

@@ -3,7 +3,7 @@
  * hide stale peers.
  */
 import { float, type RawJson } from '../../../core/wire/index.ts'
-import { STATUS_REFRESH_MS, STATUS_REST_REFRESH_MS } from './constants.ts'
+import { STATUS_REFRESH_MS } from './constants.ts'
 
 /**
  * Up to this many expected peers, every peer should have a link, so a missing link is significant.
@@ -38,12 +38,8 @@ export function silentStaleSeconds(gossipIntervalSeconds: number, hint: number):
  * sent one in every round.
  */
 export function statusRefreshMs(extensions: Iterable<string>): number | undefined {
-  let refreshMs: number | undefined
-  for (const extension of extensions) {
-    if (extension === 'status/1') return STATUS_REST_REFRESH_MS
-    refreshMs = STATUS_REFRESH_MS
-  }
-  return refreshMs
+  for (const extension of extensions) if (extension === 'status/1') return STATUS_REFRESH_MS
+  return undefined
 }
 
 /**

@@ -148,7 +148,7 @@ describe('functions that two nodes have in common', () => {
     expect(bytes).toBeLessThan((9 * 8 * 40 * 300) / 2)
   })
 
-  it('are sent in full to an older node, and requested again from a node whose record has changed', async () => {
+  it('are sent in full to a node that names no model, and requested again from a node whose record has changed', async () => {
     const net = fabric()
     const node = net.add('node')
     const other = net.add('other')

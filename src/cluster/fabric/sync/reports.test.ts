@@ -68,9 +68,9 @@ describe("a node's self-report", () => {
     const [owner, other] = members as [Member, Member]
     const { beat, epoch, version } = owner.catalog.local
     const stamp = { node_id: 'n0', epoch, version, beat: beat + 1, age_ms: 0 }
-    other.sync.receive('older', { kind: 'have', items: [stamp] })
+    other.sync.receive('first', { kind: 'have', items: [stamp] })
     expect(other.catalog.reportOf('n0')).toBeUndefined()
-    other.sync.receive('newer', { kind: 'have', items: [{ ...stamp, report: QUIET }] })
+    other.sync.receive('second', { kind: 'have', items: [{ ...stamp, report: QUIET }] })
     expect(other.catalog.beatReport('n0')).toBe(QUIET)
   })
 })

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import {
   CLUSTER,
   describeSyncAmong,
@@ -328,7 +329,7 @@ describe('sync', () => {
           expect(view).toEqual(truth)
         }
       }),
-      { numRuns: 25 },
+      { numRuns: sampled(25) },
     )
   })
 })

@@ -28,10 +28,7 @@ const groupFacts = record({
   entries: number,
   /** Why this node's member has stopped, if it has. */
   stopped: optional(text),
-  /**
-   * The lagging members, as the leader sees them. Absent if this node is not the leader or runs an
-   * older version.
-   */
+  /** The lagging members, as the leader sees them. Absent if this node is not the leader. */
   behind: optional(listOf(behindFacts)),
 })
 export type DefaultGroupFacts = FactsOf<typeof groupFacts>

@@ -1,8 +1,4 @@
-/**
- * Lists one page of the shared settings. This also works with a leader of an earlier release, which
- * does not support paging.
- */
-
+/** Lists one page of the shared settings. */
 import type { KeyValue } from '../key-values/key-value-table.ts'
 import type { Ask } from '../requests/leader-client.ts'
 import type { ListPage } from '../requests/requests.ts'
@@ -17,15 +13,11 @@ export async function listPage(
   { after, prefix }: { readonly after: string; readonly prefix: string },
   timeoutMs: () => number,
   isShown: (value: KeyValue) => boolean = () => true,
-): Promise<Required<ListPage>> {
+): Promise<ListPage> {
   let from = after
   for (;;) {
-    const {
-      next = null,
-      revision,
-      values,
-    } = await ask({ ask: 'list', prefix, after: from }, timeoutMs())
-    const shown = values.filter((value) => value.key > from && isShown(value))
+    const { next, revision, values } = await ask({ ask: 'list', prefix, after: from }, timeoutMs())
+    const shown = values.filter(isShown)
     if (next === null) return { values: shown, revision, next }
     const last = shown.at(-1)
     if (last !== undefined) return { values: shown, revision, next: last.key }

@@ -1,7 +1,7 @@
 /**
  * Replaces values when the table is full. The size limit counts what a write adds but not what it
- * replaces. That rule cannot be changed, because members of earlier releases and replayed logs must
- * arrive at the same values. So the old values are first deleted by a separate command in the same
+ * replaces. That rule cannot be changed, because a replayed log must arrive at the same values.
+ * So the old values are first deleted by a separate command in the same
  * log entry.
  */
 import type { Command, CommandTo } from '../state-machine.ts'

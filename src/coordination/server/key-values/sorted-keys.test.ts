@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { SortedKeys } from './sorted-keys.ts'
 
 const sorted = (keys: Iterable<string>) => [...keys].sort((a, b) => (a < b ? -1 : 1))
@@ -28,6 +29,6 @@ it('keys stay sorted after any additions and removals', async () => {
       expect([...keys.from('')]).toEqual(sorted(known))
       expect([...keys.from(start)]).toEqual(sorted(known).filter((each) => each >= start))
     }),
-    { numRuns: 60 },
+    { numRuns: sampled(60) },
   )
 })

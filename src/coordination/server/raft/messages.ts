@@ -25,8 +25,8 @@ export interface AppendRequest {
   readonly entries: readonly Entry[]
   readonly leaderCommit: number
   /**
-   * The index of the last entry that the follower has acknowledged to this leader. Leaders of
-   * earlier releases do not send it.
+   * The index of the last entry that the follower has acknowledged to this leader. A Python leader
+   * does not send it.
    */
   readonly confirmedIndex?: number
 }

@@ -139,24 +139,6 @@ describe('a full group', () => {
     expect(refused).toEqual({ refused: { key: 'key/1', revision: 1 } })
     expect(machine.keyValues.get('key/1')?.value).toBe(value)
   })
-
-  it('has the same values on members of earlier releases, which refuse writes that exceed the capacity', async () => {
-    const { machine } = await startFullGroup()
-    const [room, values] = replacingWrite(
-      write([{ key: 'key/1', value }]),
-      machine.keyValues,
-      [],
-    ) as readonly Command[]
-    // Earlier releases ignore fields that they do not know.
-    const known = JSON.stringify([room, values], (name, each) =>
-      name === 'isReplaced' ? undefined : each,
-    )
-    expect(machine.apply(known, 9)).toEqual([
-      { revision: expect.any(Number) },
-      { revision: expect.any(Number) },
-    ])
-    expect(machine.keyValues.get('key/1')?.value).toBe(value)
-  })
 })
 
 describe('a listing that spans several pages', () => {

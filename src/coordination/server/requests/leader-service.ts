@@ -202,7 +202,7 @@ export class LeaderService {
 
   #listPage({ after, prefix }: RequestTo<'list'>): CoordinationAnswers['list'] {
     const { keyValues, revision } = this.#machine
-    // Members and clients of earlier releases expect all values in one answer.
+    // Without `after`, `kv_list` returns all values in one answer.
     if (after === undefined) return { values: keyValues.list(prefix), revision, next: null }
     const { isLast, items: values } = keyValues.page(prefix, after, PAGE_SIZE)
     return { values, revision, next: nextAfter(values, isLast) }

@@ -18,7 +18,7 @@ export type CoordinationRequest =
       readonly after: number
       readonly waitMs: number
     }
-  /** `origin` labels the request in the table of measurements. Older leaders ignore it. */
+  /** `origin` labels the request in the table of measurements. */
   | ({
       readonly ask: 'acquire'
       readonly waitMs: number
@@ -41,11 +41,8 @@ export type CoordinationRequest =
 export interface ListPage {
   readonly values: readonly KeyValue[]
   readonly revision: number
-  /**
-   * The last key of this page, or null if there are no more pages. It is absent if a leader of an
-   * earlier release answered with all values.
-   */
-  readonly next?: string | null
+  /** The last key of this page, or null if there are no more pages. */
+  readonly next: string | null
 }
 
 export interface BackupPage {

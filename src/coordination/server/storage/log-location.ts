@@ -1,8 +1,8 @@
 /**
  * Locates a member's log and snapshots. They are in a dedicated journal if the storage supports
- * journals, and otherwise in the node's database. A log that an earlier release wrote to the
- * database is migrated to a journal once. After that the earlier release must refuse to start with
- * this storage, because it would have forgotten votes.
+ * journals, and otherwise in the node's database. A log that is found in the database of such a
+ * storage is migrated to a journal once. The database's copy is then marked as unusable, because a
+ * member that continued with it would have forgotten votes.
  */
 import type { LogScope } from '../../../core/base/index.ts'
 import type { Journal, LogStore, Promised, StateStorage } from '../../../core/storage/index.ts'
@@ -26,10 +26,7 @@ export interface Snapshots {
   remove(index: number): Promise<void>
 }
 
-/**
- * The state left in the database after the log has been migrated. Earlier releases refuse its
- * format.
- */
+/** The state left in the database after the log has been migrated. No member accepts its format. */
 const MOVED = '{"format":2}'
 /**
  * The state of a journal that has no member yet. A journal with no state at all cannot be the one
@@ -68,8 +65,7 @@ export async function openLogLocation(
 
   if (state === null) {
     if (left !== undefined) {
-      // Change the format first, so that an earlier release cannot use the log during the
-      // migration.
+      // Change the format first, so that no member can use the log during the migration.
       await before.logs.write(log, { entries: [], state: JSON.stringify({ ...left, format: 2 }) })
       await migrateLog(before, location, log, left)
       report.info(`log moved path=${path}`)

@@ -9,7 +9,7 @@
  */
 import { Replica } from './replica.ts'
 
-/** How calls are spread. `least_connections` is the behaviour of releases up to 0.3.0. */
+/** How calls are spread. */
 export type BalancingMode = 'adaptive' | 'least_connections'
 
 /** The numbers behind a choice, for one replica. */

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { compareClocks, incrementClock, mergeClocks } from '../vector-clock.ts'
 import { MerkleTree, MerkleTreeError, verifyMerkleProof } from './merkle-tree.ts'
 
@@ -88,7 +89,7 @@ describe('a Merkle tree', () => {
           expect(tree.append(bytes('more')).verify(proof)).toBe(false)
         },
       ),
-      { numRuns: 50 },
+      { numRuns: sampled(50) },
     )
     expect(() => treeOf().proof(0)).toThrow(RangeError)
     expect(() => treeOf('').proof(0)).toThrow('Leaf data cannot be empty')
@@ -120,7 +121,7 @@ describe('a Merkle tree', () => {
           )
         },
       ),
-      { numRuns: 50 },
+      { numRuns: sampled(50) },
     )
     let hashes = 0
     const counting = (data: Uint8Array): string => {

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv } from '../env/virtual-env.ts'
 import { type DeadlineHandle, DeadlineQueue } from './deadline-queue.ts'
 
@@ -79,7 +80,7 @@ describe('deadline queue', () => {
         }
         expect([queue.size, env.pendingTimers]).toEqual([0, 0])
       }),
-      { numRuns: 60 },
+      { numRuns: sampled(60) },
     )
   })
 

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { Qlobber } from 'qlobber'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { TopicTrie } from './topic-trie.ts'
 
 /** A literal implementation of the matching rules, which is slow but obviously correct. */
@@ -103,7 +104,7 @@ describe('topic trie', () => {
           })
         },
       ),
-      { numRuns: 150 },
+      { numRuns: sampled(150) },
     )
   })
 
@@ -129,7 +130,7 @@ describe('topic trie', () => {
             expect(trie.match(topic).sort()).toEqual([...new Set(oracle.match(topic))].sort())
         },
       ),
-      { numRuns: 20 },
+      { numRuns: sampled(20) },
     )
   })
 

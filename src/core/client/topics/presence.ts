@@ -94,7 +94,7 @@ function explainRefusal(error: unknown): never {
   if (!(error instanceof OperationRefusedError && error.message.startsWith(UNKNOWN_ROLE)))
     throw error
   throw new OperationRefusedError(
-    'the node does not support presence, because it runs an earlier release or another implementation. Upgrade it, or connect to another node',
+    'the node does not support presence, because it runs another implementation. Connect to another node',
     { cause: error },
   )
 }

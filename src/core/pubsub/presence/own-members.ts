@@ -221,7 +221,7 @@ function recordOf({
   key,
   user,
 }: NonNullable<Subscription['member']>): MemberRecord {
-  // The hash of other members must stay the one that older nodes compute.
+  // All nodes must compute the same hash, so its input is part of the protocol.
   const parts = user === undefined ? [key, identity, data] : [key, identity, data, user]
   const hash = blake2s(utf8ToBytes(JSON.stringify(parts)), { dkLen: ID_BYTES })
   return { id: bytesToHex(hash), identity, user, data }

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv } from '../../base/index.ts'
 import { type PresencePayload, presencePayloads, type Subscription } from '../../wire/index.ts'
 import { OwnMembers } from './own-members.ts'
@@ -78,7 +79,7 @@ describe('a node that watches the members of another', () => {
       deliverAll()
       expect(seen).toEqual(new Set(members.membersOf(TOPIC).map(({ id }) => id)))
     })
-    await fc.assert(property, { numRuns: 50 })
+    await fc.assert(property, { numRuns: sampled(50) })
   })
 
   it('repairs a gap immediately, with one request', async () => {

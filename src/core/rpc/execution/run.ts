@@ -369,7 +369,7 @@ export abstract class RequestRun {
     const { detailsWithStack } = this.host.options
     const error = ownFailure(thrown)
     const object = failureObject(error, detailsWithStack)
-    // A user's node may be of an earlier release, which would pass the cause on.
+    // A cause may describe the server, so it never travels towards a user.
     const hasCause = this.#commandsStarted > 0 && knownUser(this.source.caller) === undefined
     if (!this.#deniesHavingRun(object))
       return this.failAs(

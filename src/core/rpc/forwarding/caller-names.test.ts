@@ -63,7 +63,7 @@ describe('a caller name passed between nodes', () => {
     expect(new CallerNames('apac', undefined).memberFor(client('pages'))).toBe('')
   })
 
-  it('defaults to null for calls that only nodes make, because older releases send no name', () => {
+  it('defaults to null for calls that only nodes make, because a node may send no name', () => {
     const unnamed = headers('{"deadline_ms":5}')
     expect(names.callerOf('old', unnamed, null, true)).toMatchObject({ credential: null })
     const client = headers('{"caller":["pages"]}')

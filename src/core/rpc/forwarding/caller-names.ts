@@ -1,6 +1,6 @@
 /**
- * Identifies the caller in the metadata of calls between nodes. Nodes of older releases pass the
- * metadata on without reading it.
+ * Identifies the caller in the metadata of calls between nodes. Python nodes pass the metadata on
+ * without reading it.
  *
  *     "caller":["pages"]           a client of the sender's cluster, by credential name
  *     "caller":["pages","emea"]    a client of another cluster
@@ -48,7 +48,7 @@ interface CallerName {
 const PROGRAM: CallerName = { name: null }
 const NAME_CHARACTERS_MAX = 256
 /**
- * A fast path for metadata as this release writes it. The pattern is anchored so that it does not
+ * A fast path for metadata as this node writes it. The pattern is anchored so that it does not
  * match a name nested deeper, such as in the reports of a trace.
  */
 const PRINTED = /^\{(?:"deadline_ms":\d+,)?"caller":\["([^"\\]{1,256})"\]/
@@ -128,7 +128,7 @@ export class CallerNames {
    * Builds the `Caller` of a call from another node.
    * @param headers The headers as returned by {@link believed}.
    * @param isForNodes Whether only nodes call this function. An unnamed caller is then taken to be
-   *   a node, because nodes of older releases do not mark the calls that they make for themselves.
+   *   a node, because a node without peer credentials does not mark its own calls.
    */
   callerOf(
     from: string,
@@ -144,7 +144,7 @@ export class CallerNames {
     const isNeeded = trust?.asksForCredentials === true || given?.user !== undefined
     const named = isNeeded ? (given ?? unnamed) : PROGRAM
     if (named === undefined) {
-      // Use the neighbour's cluster and ignore the headers, because an older node may have copied
+      // Use the neighbour's cluster and ignore the headers, because a Python node may have copied
       // them from one of its clients.
       const cluster = trust?.clusterOf(from) ?? this.#clusterId
       return new RemoteCaller({ from, viewerCluster, viewerTenant, cluster })

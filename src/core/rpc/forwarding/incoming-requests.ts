@@ -246,7 +246,7 @@ export class IncomingRequests {
     loggingFor({ traceKey }, () => this.#log.debug(message))
   }
 
-  /** For a call from an older node, only the address of the entry node is known. */
+  /** For a call from a Python node, only the address of the entry node is known. */
   #originOf(from: string, { metadata, routing_path }: FabricHeaders): WorkOrigin | undefined {
     const { origins } = this.#parts.observer
     if (origins === undefined) return undefined

@@ -623,7 +623,7 @@ function traceKeyOf({ running }: OutgoingCall): string {
 
 function cannotCarryUser(fun: string): Error {
   return forbidden(
-    `a user cannot call '${fun}' on a node of an older release, a Python node or another cluster: register it on a current node of this cluster`,
+    `a user cannot call '${fun}' on a Python node or in another cluster: register it on a TypeScript node of this cluster`,
   )
 }
 

@@ -13,6 +13,7 @@ import {
 } from '../../../../test/support/lone-forwarder.ts'
 import { macroTurn } from '../../base/index.ts'
 import { type CallBundle, type FabricHeaders, RawJson } from '../../wire/index.ts'
+import { ownCaller } from '../index.ts'
 
 const NOT_FOUND = { error: 'fabric_route_not_found' }
 const NO_PATH = { error: 'fabric_forward_failed', target_cluster: 'fern', reason: 'no_fabric_path' }
@@ -201,7 +202,7 @@ describe('a bundle', () => {
     expect(node.counts()).toEqual({ relayed: 3 })
   })
 
-  it('gives its caller, origin and deadline to each call when it is unpacked for an older node', () => {
+  it('gives its caller, origin and deadline to each call when it is unpacked for a Python node', () => {
     const node = loneForwarder({ callerTrust })
     node.world.old.add('b')
     node.forwarder.receiveBundle('a', requests('b', { metadata }))
@@ -279,5 +280,16 @@ describe('a bundle', () => {
     node.forwarder.receiveBundle('b', responses('me'))
     node.forwarder.receiveBundle('b', { ...responses('me'), calls: new RawJson('[') })
     expect([node.sent, node.counts()]).toEqual([[], { late_answers: 2, malformed: 1 }])
+  })
+})
+
+describe("a user's call", () => {
+  const user = { id: 'ada', data: undefined }
+
+  it('is not sent to a neighbour that knows no users, such as a Python node', () => {
+    const node = loneForwarder()
+    const { results } = node.call(entryOn('b'), { caller: { ...ownCaller('moss'), user } })
+    expect(node.sent).toEqual([])
+    expect(results).toMatchObject([{ rpcCode: 403 }])
   })
 })

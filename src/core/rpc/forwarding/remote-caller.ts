@@ -109,7 +109,7 @@ export function unprovedCluster(caller: object): string | undefined {
 
 function unproved(from: string): RpcError {
   return forbidden(
-    `the identity of the caller behind ${from} cannot be verified: all nodes in between need this release and peer_auth_tokens`,
+    `the identity of the caller behind ${from} cannot be verified: all nodes in between must be TypeScript nodes with peer_auth_tokens`,
   )
 }
 

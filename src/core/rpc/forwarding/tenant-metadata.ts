@@ -1,5 +1,5 @@
 /**
- * Carries the tenant of a call in the metadata of its headers. Older nodes pass the metadata on
+ * Carries the tenant of a call in the metadata of its headers. Python nodes pass the metadata on
  * without reading it.
  */
 import type { RawJson } from '../../wire/index.ts'

@@ -22,7 +22,7 @@ export function traceKeysIn({ text }: RawJson, count: number): readonly string[]
   return keys.length === count ? keys : NO_KEYS
 }
 
-/** A request of an older node begins a trace of its own, unless it has a W3C trace context. */
+/** A request of a Python node begins a trace of its own, unless it has a W3C trace context. */
 export function traceKeyOfForwarded(metadata: RawJson, requestId: string): string {
   return (
     traceKeysIn(metadata, 1)[0] ?? traceIdIn(traceContextIn(metadata)?.traceparent) ?? requestId

@@ -45,13 +45,11 @@ export interface RegisteredFunction {
   /** Whether arguments and result stay unparsed JSON if parsing would change them. */
   readonly raw: boolean
   readonly authorize:
-    | ((call: Call, args?: readonly unknown[]) => boolean | Promise<boolean>)
+    | ((call: Call, args: readonly unknown[]) => boolean | Promise<boolean>)
     | undefined
   /** How long the latest successful call took, if calls are measured. The executor writes it. */
   latestMs: number
   readonly invoke: Invoke
-  /** @deprecated It is never set. The table of measurements counts the calls of all functions. */
-  watch?: { called(caller: Caller): void } | undefined
   /** The number of calls that returned or threw while their caller was still waiting. */
   ended: number
 }

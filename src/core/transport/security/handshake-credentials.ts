@@ -6,8 +6,8 @@
 import type { DialOptions } from '../transport.ts'
 
 /**
- * Matches a token whose characters pass through a header unchanged, and which every release of the
- * node parses as a single token.
+ * Matches a token whose characters pass through a header unchanged, and which every node, also
+ * a Python node, parses as a single token.
  */
 const ONE_WORD = /^[\u0021-\u007e\u00a1-\u00ff]*$/
 const BEYOND_LATIN1 = /[\u0100-\uffff]/

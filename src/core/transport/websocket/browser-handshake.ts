@@ -7,7 +7,6 @@ import {
   BASE64_FORM,
   CLOSE_REFUSED,
   LONG_TOKEN_CHARACTERS,
-  type LoginForm,
   longTokenHint,
   PLAIN_FORM,
   REFUSING,
@@ -18,9 +17,8 @@ import {
  * Opens a socket, and rejects with `AccessDeniedError` if the node refuses the client.
  *
  * To a browser, a node that does not understand the handshake looks like any other failure. So a
- * failed handshake is repeated in the ways of older nodes. A long token is first sent as it is, and
- * then in base64 for release 0.4.0. Earlier releases and Python nodes read a browser's token only
- * from the URL, which is tried last unless `options.olderNodes` forbids that.
+ * failed handshake is repeated with the token in the URL, if the options allow it. Python nodes
+ * read a browser's token only from there.
  * @param adopt Takes over the open socket. It is called before the socket's first message.
  */
 export async function openBrowserSocket<T>(
@@ -29,23 +27,16 @@ export async function openBrowserSocket<T>(
   adopt: (socket: WebSocket) => T,
 ): Promise<T> {
   const token = options.authToken?.trim() ?? ''
-  function offer({ admitted, bearer, refused }: LoginForm, encoded: string): Promise<T> {
-    const offered = [admitted, refused]
-    if (token) offered.push(bearer + encoded)
-    if (options.renews) offered.push(RENEWS_SUBPROTOCOL)
-    return open(url, offered, options, adopt)
-  }
-  const mayBeOlder = (error: unknown): boolean =>
-    (error as { code?: unknown } | undefined)?.code === 'CONNECTION' && !options.signal?.aborted
+  const [{ admitted, bearer, refused }, encode] =
+    token.length > LONG_TOKEN_CHARACTERS ? [PLAIN_FORM, percentEncoded] : [BASE64_FORM, base64Url]
+  const offered = [admitted, refused]
+  if (token) offered.push(bearer + encode(token))
+  if (options.renews) offered.push(RENEWS_SUBPROTOCOL)
   try {
-    if (token.length > LONG_TOKEN_CHARACTERS) return await offer(PLAIN_FORM, percentEncoded(token))
+    return await open(url, offered, options, adopt)
   } catch (error) {
-    if (!mayBeOlder(error)) throw error
-  }
-  try {
-    return await offer(BASE64_FORM, base64Url(token))
-  } catch (error) {
-    if (!mayBeOlder(error) || options.olderNodes === false) throw error
+    const mayBePython = Object(error).code === 'CONNECTION' && !options.signal?.aborted
+    if (!mayBePython || options.mayPutTokenInUrl === false) throw error
     const withToken = new URL(url)
     if (token) withToken.searchParams.set('access_token', token)
     return open(withToken, [], options, adopt)

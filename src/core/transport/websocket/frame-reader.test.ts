@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import * as ws from 'ws'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { type LibraryReceiver, readAheadOf } from './frame-reader.ts'
 
 const PAYLOAD_MAX = 300
@@ -95,7 +96,7 @@ describe.each([
           read(chunks, isServer, false).reported,
         )
       }),
-      { numRuns: 500 },
+      { numRuns: sampled(500) },
     )
   })
 

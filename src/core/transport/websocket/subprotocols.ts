@@ -5,7 +5,7 @@
  */
 
 /** The names with which a client offers a token in one encoding, and the node answers. */
-export interface LoginForm {
+interface LoginForm {
   /** The node selects this subprotocol if it admits the client. It changes nothing else. */
   readonly admitted: string
   /**
@@ -23,11 +23,7 @@ export const BASE64_FORM: LoginForm = {
   refused: 'mpreg.refused',
   bearer: 'mpreg.bearer.',
 }
-/**
- * The token follows percent-encoded, which leaves a JWT as it is. Nodes up to release 0.4.0 do not
- * see such a token. They select neither of these answers, so their verdict is not taken for one on
- * the token.
- */
+/** The token follows percent-encoded, which leaves a JWT as it is. */
 export const PLAIN_FORM: LoginForm = {
   admitted: 'mpreg.plain',
   refused: 'mpreg.plain.refused',

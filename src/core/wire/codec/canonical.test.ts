@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { anyText } from '../../../../test/support/any-text.ts'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { canonicalFloat, canonicalJson, compareCodePoints } from './canonical.ts'
 import { float, RawJson } from './json.ts'
 
@@ -94,7 +95,7 @@ describe('compareCodePoints', () => {
           expected = (left[i] as number) - (right[i] as number) || expected
         expect(Math.sign(compareCodePoints(a, b))).toBe(Math.sign(expected))
       }),
-      { numRuns: 1000 },
+      { numRuns: sampled(1000) },
     )
   })
 })

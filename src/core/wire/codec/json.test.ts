@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { canonicalJson } from './canonical.ts'
 import { carried } from './carried-text.ts'
 import {
@@ -206,7 +207,7 @@ describe('isLossy', () => {
       fc.property(jsonText, (text) => {
         if (!isLossy(text)) expect(JSON.stringify(JSON.parse(text))).toBe(compacted(text))
       }),
-      { numRuns: 2000 },
+      { numRuns: sampled(2000) },
     )
   })
 
@@ -216,7 +217,7 @@ describe('isLossy', () => {
         // Whitespace does not matter, but the formatting of numbers, the keys and their order do.
         if (JSON.stringify(JSON.parse(text)) !== compacted(text)) expect(isLossy(text)).toBe(true)
       }),
-      { numRuns: 2000 },
+      { numRuns: sampled(2000) },
     )
   })
 
@@ -353,7 +354,7 @@ describe('scanning', () => {
         expect(seen).toEqual(members)
         expect(end).toBe(text.length)
       }),
-      { numRuns: 500 },
+      { numRuns: sampled(500) },
     )
   })
 
@@ -372,7 +373,7 @@ describe('scanning', () => {
         expect(seen).toEqual(items)
         expect(end).toBe(text.length)
       }),
-      { numRuns: 500 },
+      { numRuns: sampled(500) },
     )
   })
 

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { RawJson } from '../codec/json.ts'
 import {
   DELIVERIES,
@@ -186,7 +187,7 @@ describe('skipping a JSON value', () => {
           expect(() => skipJson(text.slice(0, -1), 0)).toThrow(SyntaxError)
         },
       ),
-      { numRuns: 2_000 },
+      { numRuns: sampled(2_000) },
     )
   })
 })

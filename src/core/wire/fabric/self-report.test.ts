@@ -142,7 +142,7 @@ describe('a report', () => {
     expect(received(report)).toBeUndefined()
   })
 
-  it('that is absent leaves the stamp in the format of older nodes', () => {
+  it('that is absent adds no member to the stamp', () => {
     expect(encodeSync({ kind: 'have', items: [STAMP] })).toBe(
       '{"role":"fabric-sync","payload":{"kind":"have","items":[["a",5,4,3,250]]}}',
     )

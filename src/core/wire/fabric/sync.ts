@@ -71,7 +71,7 @@ const SYNC_KINDS = Object.keys(tables) as readonly SyncKind[]
 
 /**
  * Declares an object that is sent as an array, with its members identified by position. Only
- * trailing members may be omitted. Older nodes ignore trailing members that they do not know.
+ * trailing members may be omitted. A reader ignores trailing members that it does not know.
  */
 function tuple<F extends Readonly<Record<string, t.Field<unknown>>>>(
   fields: F,

@@ -9,9 +9,9 @@
  *       "messages":["{\"topic\":\"news.today\",…}"]}}
  *
  * Messages are sent as JSON strings, so that the numbers in them keep their exact form. An answer
- * to a node that has announced `backlog/2` also has `losses`.
+ * also has `losses`.
  *
- * Such a node also answers a check. It repeats the number, and says whether it has failed to
+ * A node also answers a check. It repeats the number, and says whether it has failed to
  * forward a message since its last answer. It may report that unasked, with the number 0.
  *
  *     {"role":"fabric-backlog","payload":{"check":81250}}

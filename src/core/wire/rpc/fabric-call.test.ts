@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { RawJson } from '../codec/json.ts'
 import {
   DELIVERIES,
@@ -95,7 +96,7 @@ describe('call frames, read in one pass', () => {
           expect(scanCallPayload(scan.message.payload)).toEqual(payload)
         },
       ),
-      { numRuns: 2000 },
+      { numRuns: sampled(2000) },
     )
     expect(read).toBeGreaterThan(100)
   })
@@ -128,7 +129,7 @@ describe('call frames, read in one pass', () => {
         expect('scan' in general && general.scan.message).toEqual(scan.message)
         expect(rpcPayloads.decode(scan.message.payload, NOW)).toEqual({ payload: scan.call })
       }),
-      { numRuns: 5000 },
+      { numRuns: sampled(5000) },
     )
   })
 

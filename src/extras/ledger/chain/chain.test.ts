@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createLedgerWorld } from '../../../../test/support/ledger-world.ts'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { compareClocks } from '../../../core/base/index.ts'
 import {
   type Block,
@@ -208,7 +209,7 @@ describe('a chain', () => {
           }
         },
       ),
-      { numRuns: 30 },
+      { numRuns: sampled(30) },
     )
   })
 

@@ -16,7 +16,7 @@ export interface LedgerFacts {
 }
 
 export interface LedgerNodeFacts {
-  /** This is absent if the node keeps no ledger or runs an older version. */
+  /** This is absent if the node keeps no ledger. */
   readonly ledger?: LedgerFacts
 }
 

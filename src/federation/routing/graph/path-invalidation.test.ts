@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { CACHE_CHECKS_MAX, COLLECTION_INTERVAL_MS, PATH_CACHE_TTL_MS } from './constants.ts'
 import { FederationGraph } from './federation-graph.ts'
@@ -139,7 +140,7 @@ describe('cached paths in a continuously measured graph', () => {
           else graph.addEdge(act.from, act.to, link(2 ** act.power))
         }
       }),
-      { numRuns: 500 },
+      { numRuns: sampled(500) },
     )
   })
 })

@@ -2,6 +2,7 @@ import * as fc from 'fast-check'
 import { DirectedGraph } from 'graphology'
 import { dijkstra } from 'graphology-shortest-path'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { type Arcs, shortestPath } from './shortest-path.ts'
 
 type Arc = readonly [from: string, to: string, cost: number]
@@ -107,7 +108,7 @@ describe('the shortest path', () => {
           expect(new Set(found.path).size).toBe(found.path.length)
         }
       }),
-      { numRuns: 1_000 },
+      { numRuns: sampled(1_000) },
     )
   })
 

@@ -6,6 +6,7 @@ import {
   sampleLink,
   sampleWithdrawal,
 } from '../../../../test/support/route-messages.ts'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv, type VirtualEnv } from '../../../core/base/index.ts'
 import type { RouteAnnouncement, RouteWithdrawal } from '../../../core/wire/index.ts'
 import type { LinkMetrics } from '../neighbor.ts'
@@ -684,7 +685,7 @@ describe('selection', () => {
             expect(reported.get(destination)).toBe(plain.select(destination, [])?.path.join(' '))
         },
       ),
-      { numRuns: 1000 },
+      { numRuns: sampled(1000) },
     )
   })
 })

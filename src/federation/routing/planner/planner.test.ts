@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { canForward } from '../../../core/rpc/forwarding/plan.ts'
 import { FederationGraph } from '../graph/federation-graph.ts'
@@ -638,7 +639,7 @@ describe('every plan', () => {
           expect(plan.steps.at(-1)).toMatchObject({ outcome: 'chosen', path })
         }
       }),
-      { numRuns: 2_000 },
+      { numRuns: sampled(2_000) },
     )
   })
 })

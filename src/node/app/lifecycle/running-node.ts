@@ -227,7 +227,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#host = host
     this.#tokens = host.systems.of(tokensSystem).api as NodeTokens
     log.onLost(() => host.refusals.record('output', 'log', 'log'))
-    const logins = init.users && new Logins(env, init.users, settings.defaults)
+    const logins = init.users && new Logins(env, init.users)
     const onRefused = createConnectionLog(env, host.refusals, host.meters?.connections)
     this.#fabricNetwork =
       this.system(replicasSystem)?.guard(this.#network, onRefused) ?? this.#network
@@ -320,7 +320,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return { coordination, queues }
   }
 
-  get commands(): NodeCommands {
+  get #commands(): NodeCommands {
     const commands = this.system(commandsSystem) as NodeCommands
     const streamWith = this.#client.checks?.richCalls?.streaming(commands.streamWith)
     if (streamWith === undefined) return commands
@@ -479,9 +479,9 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return await (this.#host.meters?.dependencies.measure(name, work) ?? work())
   }
 
-  readonly stream: Node['stream'] = (...given) => this.commands.stream(...given)
+  readonly stream: Node['stream'] = (...given) => this.#commands.stream(...given)
 
-  readonly streamWith: Node['streamWith'] = (...given) => this.commands.streamWith(...given)
+  readonly streamWith: Node['streamWith'] = (...given) => this.#commands.streamWith(...given)
 
   readonly declareQueue: Node['declareQueue'] = (...given) => this.#client.declareQueue(...given)
 

@@ -77,8 +77,7 @@ export class WebServers {
   }
 
   #loginsFor(options: UserOptions): Logins | undefined {
-    const { env, settings } = this.#host
-    return admitsUsers(options) ? new Logins(env, options, settings.defaults) : this.#logins
+    return admitsUsers(options) ? new Logins(this.#host.env, options) : this.#logins
   }
 
   /** Called once the node is running. */

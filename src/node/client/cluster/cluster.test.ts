@@ -506,7 +506,7 @@ describe('failover', () => {
     expect(cluster.at('b').calls).toEqual([])
   })
 
-  it('does not happen when an older node reports that a nested call found no function', async () => {
+  it('does not happen when a Python node reports that a nested call found no function', async () => {
     const cluster = clusterOf('ab')
     cluster.at('b').listed = { load: { load_score: 5 } }
     const client = await cluster.connect({ balancing: 'least_connections' })

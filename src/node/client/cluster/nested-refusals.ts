@@ -1,6 +1,6 @@
 /**
- * Nodes of release 0.3.0 and earlier, and Python nodes, pass on the refusal of a nested call as if
- * it were about the outer call. The cluster client must not repeat a call because of that.
+ * Python nodes pass on the refusal of a nested call as if it were about the outer call.
+ * The cluster client must not repeat a call because of that.
  */
 
 import { CommandNotFoundError, OverloadedError } from '../../../core/client/errors.ts'

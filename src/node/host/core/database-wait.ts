@@ -8,13 +8,12 @@ const ATTEMPTS_PER_WARNING = 30
 
 export class DatabaseWait {
   readonly #env: Pick<Env, 'log' | 'timers'>
-  #isAllowed: boolean
+  #isAllowed = true
   #attempts = 0
   #endPause: (() => void) | undefined
 
-  constructor(env: Pick<Env, 'log' | 'timers'>, isAllowed: boolean) {
+  constructor(env: Pick<Env, 'log' | 'timers'>) {
     this.#env = env
-    this.#isAllowed = isAllowed
   }
 
   /** Resolves with true when the next attempt is due, and with false if the start should fail. */

@@ -20,8 +20,7 @@ interface FailedDial {
 const RETRY_MS = 1_000
 const FAILED_DIALS_MAX = 10_000
 /**
- * Nodes without this extension forward only messages for which they have a system, or which the
- * Python implementation knows.
+ * Python nodes lack this extension, and forward only the messages that they know.
  */
 const FORWARDING_EXTENSION = 'status/1'
 

@@ -1,9 +1,8 @@
 /**
  * Decides when a node loads its routing. A node that accepts no other cluster and has no route keys
- * has nothing to announce. With the recommended defaults, it waits until it receives a route or is
- * asked for one.
+ * has nothing to announce, so it waits until it receives a route or is asked for one.
  */
-import { defaultFlagsOf, OnDemand } from '../../../core/base/index.ts'
+import { OnDemand } from '../../../core/base/index.ts'
 import { loadNow } from '../../../core/platform/load-now.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { Routing, RoutingDeps } from './routing.ts'
@@ -20,10 +19,8 @@ export function routingOnDemand(deps: RoutingDeps): OnDemand<Routing> {
   return routing
 }
 
-/** The graph monitor samples from the moment of the load, which `/topology/analysis` shows. */
 function isNeededAtStart(settings: Settings): boolean {
   return (
-    !defaultFlagsOf(settings.defaults).loadsRoutingOnDemand ||
     settings.federationConfig.federationMode !== 'strict_isolation' ||
     settings.fabricLinkStateMode !== 'disabled' ||
     settings.fabricRouteSecurityConfig !== null ||

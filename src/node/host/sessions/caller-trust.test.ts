@@ -26,7 +26,13 @@ describe('a neighbour that names the caller', () => {
   it.each<[string, boolean, SettingsInput, (Identity | undefined)?, string[]?]>([
     ['showed a token of nodes', true, peers, { method: 'bearer', name: 'fabric', role: 'node' }],
     ['was dialed with one', true, peers],
-    ['showed one, and is of an older release', false, peers, undefined, ['status/1']],
+    [
+      'showed one, and does not announce that it names callers',
+      false,
+      peers,
+      undefined,
+      ['status/1'],
+    ],
     ['showed a token of clients', false, peers, { method: 'bearer', name: 'ops', role: 'client' }],
     [
       'showed a token for clients and nodes',

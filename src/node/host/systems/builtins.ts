@@ -42,8 +42,7 @@ export function builtins(
     {
       name: 'cluster_map',
       run({ caller }: Call) {
-        // The nodes' addresses are not public. Clients of every release keep using their seeds when
-        // the map lists no nodes.
+        // The nodes' addresses are not public. Clients keep using their seeds if the map is empty.
         if (isFromWeb(caller.connectionId)) return { nodes: [], seeds_only: true }
         const url = monitoringUrl()
         return { ...views().clusterMap(), ...(url !== null && { monitoring_url: url }) }

@@ -6,7 +6,6 @@
 
 import type { NodeCache } from '../../../cache/server/index.ts'
 import { cacheSystem } from '../../../cache/server/system.ts'
-import type { NodeCommands } from '../../../cluster/commands/index.ts'
 import { commandsSystem } from '../../../cluster/commands/system.ts'
 import type { SystemDefinition } from '../../../cluster/contract/index.ts'
 import { persistenceSystem } from '../../../cluster/persistence/system.ts'
@@ -92,11 +91,6 @@ export interface NamedSystems {
    * implementation; undefined unless `raftMembers` is set.
    */
   readonly raft: NodeRaft | undefined
-  /**
-   * This application's commands: calls that wait for something, or that can be read while they run.
-   * @deprecated Use `node.stream` and `node.streamWith`, which are the same methods.
-   */
-  readonly commands: NodeCommands
   /** Disconnects the application's users, or ends their subscriptions, on all nodes. */
   readonly users: Users
 }

@@ -42,11 +42,8 @@ export async function declareDebugTools(debug: Command, words: readonly string[]
 }
 
 function declareTool(command: Command, tool: DebugTool): void {
-  for (const [name, option] of Object.entries(tool.options)) {
+  for (const [name, option] of Object.entries(tool.options))
     command.addOption(declared(nameOnLine(name), option))
-    if (option.kind === 'list' && option.alias !== undefined)
-      command.addOption(declared(option.alias, option).hideHelp())
-  }
   command
     .option('--output-json <file>', 'also write the report to this file')
     .option('--json', 'print only the report, as JSON')
@@ -97,8 +94,7 @@ function flagsOf(
   const flags = Object.entries(options).map(([name, option]) => {
     if (option.kind === 'switch') return [name, isOn(name, values)] as const
     if (option.kind !== 'list') return [name, values[name]] as const
-    const older = option.alias === undefined ? [] : (values[camelCase(option.alias)] ?? [])
-    return [name, [...((values[name] ?? []) as string[]), ...(older as string[])]] as const
+    return [name, values[name] ?? []] as const
   })
   return Object.fromEntries(flags) as Parameters<DebugTool['run']>[0]
 }
@@ -142,8 +138,4 @@ function numberOf(text: string, isWhole: boolean): number {
     throw new InvalidArgumentError(`Expected a ${isWhole ? 'whole number' : 'number'}.`)
   }
   return number
-}
-
-function camelCase(name: string): string {
-  return name.replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase())
 }

@@ -55,16 +55,11 @@ export async function observe(
   return observations
 }
 
-/**
- * Describes an error with its causes. The errors of calls and jobs had no cause in 0.5.0, so below
- * them only the numeric codes count, which a program of that release cannot read.
- */
-function described(error: unknown, isAdded = false): unknown[] {
+/** Describes an error with its causes. */
+function described(error: unknown): unknown[] {
   if (error === undefined) return []
   const { cause, code = null, message, name } = error as Error & { code?: unknown }
-  const causes = described(cause, isAdded || name === 'RpcError' || name === 'JobFailedError')
-  if (isAdded) return typeof code === 'number' ? [code, ...causes] : causes
-  return [[name, message.replace(GENERATED_ID, 'ID'), code], ...causes]
+  return [[name, message.replace(GENERATED_ID, 'ID'), code], ...described(cause)]
 }
 
 class Application {

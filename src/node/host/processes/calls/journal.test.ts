@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { sampled } from '../../../../../test/support/sampled.ts'
 import { filesOf } from '../machine-files.ts'
 import { CallJournal, readJournal } from './journal.ts'
 
@@ -53,7 +54,7 @@ describe('the call journal', () => {
       for (const [index, seq] of begun) expect(fateOf(`t${index}`, seq)).toBe('maybe_begun')
       expect(fateOf('t0', 31)).toBe('not_begun')
     })
-    await fc.assert(holds, { numRuns: 30 })
+    await fc.assert(holds, { numRuns: sampled(30) })
   })
 
   it('reports calls as possibly started after a failed write', () => {

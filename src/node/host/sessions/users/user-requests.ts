@@ -38,7 +38,7 @@ export function serveUserRequest(
   { hasEnded, login, respond, source }: AskingUser,
 ): boolean {
   const [first] = request.cmds
-  // Clients of every release call `echo` to keep an idle connection alive.
+  // Clients call `echo` to keep an idle connection alive.
   if (first?.fun === 'echo' && request.u.startsWith('heartbeat-')) {
     respond(encodeRpcResponse(request.u, new Map([[first.name, 'null']]), [], null))
     return true

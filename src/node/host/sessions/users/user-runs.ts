@@ -71,9 +71,8 @@ export async function answerRunList(
   const found = await new UserRunSearch(deps, asker, query).newest()
   // Like a status, a row has no tags and no details of its error. Tags are not secret, though: the
   // user may filter by any of them.
-  const runs = found.map(({ eventKey, ...run }) => ({
+  const runs = found.map((run) => ({
     ...run,
-    ...(login.source.describesRuns && eventKey !== undefined && { eventKey }),
     tags: {},
     error: run.error && users.errors.text(run.error),
   }))
