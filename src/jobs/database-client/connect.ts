@@ -3,7 +3,6 @@
 import {
   consoleLogWith,
   createRealEnv,
-  defaultFlagsOf,
   defaultsRule,
   optionRules as is,
   isOpenTelemetryRegistered,
@@ -54,7 +53,6 @@ export async function clientParts(
   const database = new ClientDatabase({
     source: pool ?? databaseUrl,
     cluster: clusterId,
-    isolatesWork: defaultFlagsOf(defaults).isolatesWork,
     onWarning: (text) => env.log.scope('client').warn(text),
   })
   return [env, { contract, defaults, keyring, tracer }, database]

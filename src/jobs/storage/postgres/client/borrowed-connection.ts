@@ -2,7 +2,7 @@
  * Borrows a connection from the application's pool for each statement. The statement runs in a
  * transaction with its own settings, so the application gets the connection back unchanged.
  */
-import { type InContext, withoutSpans, withSpans } from '../../../../core/base/index.ts'
+import { untraced, withoutSpans, withSpans } from '../../../../core/base/index.ts'
 import { StorageError } from '../../../../core/storage/errors.ts'
 import { ANSWER_MS, BEGIN, TYPES } from '../../../../core/storage/postgres/connection.ts'
 import { leavesConnectionUsable } from '../../../../core/storage/postgres/postgres-error.ts'
@@ -34,12 +34,9 @@ export class BorrowedConnection implements Connector {
   readonly option = 'the pool'
   readonly place = 'PostgreSQL'
   readonly #pool: PostgresPool
-  readonly #hide: InContext
   #used = now()
 
-  /** @param hide Runs a statement so that tracers do not see it. */
-  constructor(pool: PostgresPool, hide: InContext) {
-    this.#hide = hide
+  constructor(pool: PostgresPool) {
     this.#pool = pool
   }
 
@@ -48,7 +45,7 @@ export class BorrowedConnection implements Connector {
     const testMs = testLimitMs(ageMs(this.#used))
     for (let suspects = this.#pool.idleCount; ; suspects--) {
       const client = await this.#borrow()
-      const run: Run = (statement) => this.#hide(() => client.query(statement))
+      const run: Run = (statement) => untraced(() => client.query(statement))
       try {
         await run({ text: BEGIN, query_timeout: suspects > 0 ? testMs : ANSWER_MS })
         this.#used = now()

@@ -1,6 +1,5 @@
 /** The database of a client without a node. Nothing connects until the first statement. */
 
-import { untraced, withoutSpans } from '../../../../core/base/index.ts'
 import type { Query } from '../../../../core/storage/postgres/query.ts'
 import { BorrowedConnection, type PostgresPool } from './borrowed-connection.ts'
 import { ClientKnowledge, ClientStore } from './client-store.ts'
@@ -12,8 +11,6 @@ export interface ClientDatabaseOptions {
   /** A connection string, or the application's pool. */
   readonly source: string | PostgresPool
   readonly cluster: string
-  /** Whether the statements on the application's pool lose the async context of their request. */
-  readonly isolatesWork?: boolean
   onWarning(text: string): void
 }
 
@@ -23,11 +20,11 @@ export class ClientDatabase {
   /** Transactions may have another user, and they count messages that are not committed yet. */
   readonly #ofTransactions: ClientKnowledge
 
-  constructor({ cluster, isolatesWork, onWarning, source }: ClientDatabaseOptions) {
+  constructor({ cluster, onWarning, source }: ClientDatabaseOptions) {
     const connector =
       typeof source === 'string'
         ? new OwnConnection(source, onWarning)
-        : new BorrowedConnection(source, isolatesWork ? untraced : withoutSpans)
+        : new BorrowedConnection(source)
     const own = new ClientKnowledge(cluster, new SchemaCheck(connector.place, 'alike'))
     const check = new SchemaCheck('the database of the transaction', 'varying')
     this.#statements = new SerialStatementQueue(connector)
