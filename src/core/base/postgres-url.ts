@@ -15,7 +15,7 @@ export interface PostgresUrl {
   readonly parameters: PostgresParameters
   /**
    * The parameters as a web URL has them, where `+` in the query is a space and `#` starts a
-   * fragment. Release 0.4.0 read URLs like that. This is undefined if it makes no difference.
+   * fragment. The `pg` driver reads URLs like that. This is undefined if it makes no difference.
    */
   readonly asWebUrl?: PostgresParameters
 }
@@ -248,7 +248,9 @@ function parametersOf(pairs: readonly Pair[]): PostgresParameters {
   return parameters
 }
 
-/** An older spelling can add the demand for encryption to an `sslmode`, but never weakens one. */
+/**
+ * `ssl` or `requiressl` can add the demand for encryption to an `sslmode`, but never weakens it.
+ */
 function setSslMode(parameters: Map<string, string>, mode: string): void {
   const earlier = parameters.get('sslmode')
   if (earlier === undefined) parameters.set('sslmode', mode)

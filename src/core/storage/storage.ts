@@ -65,10 +65,6 @@ export interface StateStorage {
    * @internal
    */
   readonly passive?: { readonly readOnlyBecause: string | undefined } | undefined
-  /** Whether the file is marked as one that may hold ciphertexts. Only SQLite has such a mark. */
-  readonly isEncrypted?: boolean | undefined
-  /** Sets that mark, so that releases up to 0.6.0 refuse the file. */
-  readonly markEncrypted?: (() => Promise<void>) | undefined
   /** Rids the files of deleted rows, while other calls go on. Only SQLite has it. */
   readonly rewriteFiles?: (() => Promise<void>) | undefined
   /**

@@ -137,7 +137,7 @@ export interface MissedWakeUps {
 export interface WaitCause {
   /** Words that fit after "wait for". */
   readonly reason: string
-  /** Releases up to 0.7.0 store neither this nor `names`, and later ones may add kinds. */
+  /** A stored wait may lack this and `names`, and a later release may add kinds. */
   readonly kind?: RunWait['kind'] | 'slot' | undefined
   /** The signals, or the one request, queue, step, limit or change. */
   readonly names?: readonly string[] | undefined
@@ -164,7 +164,7 @@ export interface StoredWait extends WaitCause {
 
 /** The value of {@link JOB_PARTS.wait}. */
 export interface WaitPart extends StoredWait {
-  /** The `sinceMs` of the job's row. It differs if release 0.4.0 has suspended the job again. */
+  /** The `sinceMs` of the job's row. If it differs, this part is of an earlier wait. */
   readonly suspendedMs: number
 }
 

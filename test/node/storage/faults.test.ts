@@ -337,7 +337,15 @@ describe('a file', () => {
     })
   })
 
-  it('of an older release is backed up and then migrated, and a failed migration leaves it unchanged', () => {
+  it('opens with its contents if its version has the mark of encrypted values', async () => {
+    const db = new DatabaseSync(path)
+    bringUpToDate(db, path)
+    db.exec("INSERT INTO pair VALUES ('n', 'k', 'v', NULL); PRAGMA user_version = 1000001")
+    db.close()
+    expect(await (await open()).keys.get('n', 'k', 0)).toBe('v')
+  })
+
+  it('of an older format is backed up and then migrated, and a failed migration leaves it unchanged', () => {
     const db = new DatabaseSync(path)
     bringUpToDate(db, path)
     db.exec("INSERT INTO pair VALUES ('n', 'k', 'v', NULL)")

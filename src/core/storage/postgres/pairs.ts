@@ -41,7 +41,7 @@ const deleteShort = statement<Key>(`
   WHERE namespace = @namespace AND key = @key
   RETURNING key`)
 
-// An index compresses its entries, so release 0.2.0 could store some long keys among the short
+// An index compresses its entries, so a database may have some long keys stored among the short
 // ones. The statements for long keys therefore use both tables.
 
 const getLong = statement<Key & { nowMs: number }, { value: string }>(`

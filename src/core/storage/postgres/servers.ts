@@ -154,7 +154,7 @@ function addressText({ host, port }: Address): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 
-/** psql would refuse these URLs, or choose another server. Release 0.4.0 accepted them. */
+/** psql would refuse these URLs, or choose another server. The `pg` driver accepts them. */
 function* warningsAbout(parameters: Parameters): Generator<string> {
   const { missingService, unknown } = parameters
   if (unknown.length > 0)

@@ -77,17 +77,8 @@ export function bringUpToDate(
   }
 }
 
-/** It is added to the `user_version` of a file that may have encrypted values. */
+/** A stored file with encrypted values may have this number added to its `user_version`. */
 const ENCRYPTED = 1_000_000
-
-/** Makes releases up to 0.6.0 refuse the file, because they would deliver its ciphertexts. */
-export function markEncrypted(db: DatabaseSync): void {
-  if (!isMarkedEncrypted(db)) db.exec(`PRAGMA user_version = ${ENCRYPTED + userVersionOf(db)}`)
-}
-
-export function isMarkedEncrypted(db: DatabaseSync): boolean {
-  return userVersionOf(db) >= ENCRYPTED
-}
 
 function userVersionOf(db: DatabaseSync): number {
   return (db.prepare('PRAGMA user_version').get() as { user_version: number }).user_version

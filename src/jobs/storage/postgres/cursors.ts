@@ -14,7 +14,7 @@
  *   that are still writing began.
  *
  * Each survey also audits a slice of all ids, which finds rows that were changed by hand. The
- * cursors belong to one node, so they ask nothing of other nodes or of earlier releases.
+ * cursors belong to one node, so they ask nothing of other nodes.
  */
 
 import type { Cancel } from '../../../core/base/index.ts'

@@ -4,7 +4,7 @@
  * Otherwise it inserts them as waiting, and all nodes compete for them.
  *
  * A busy node tells its linked nodes how much it delivers, and they answer in kind. A node that has
- * said nothing, because it has no link or runs an earlier release, counts as an idle consumer.
+ * reported nothing, because it has no link, counts as an idle consumer.
  */
 import type { QueueNewsPayload } from '../../wire/index.ts'
 

@@ -1,7 +1,4 @@
-/**
- * Erases jobs and messages in PostgreSQL. Tombstones are rows of `mpreg.fingerprint`, which nodes
- * of every release prune.
- */
+/** Erases jobs and messages in PostgreSQL. Tombstones are rows of `mpreg.fingerprint`. */
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import {

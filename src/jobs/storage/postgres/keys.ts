@@ -117,7 +117,7 @@ const assignEmptyKey = statement<{ queue: number }>(`
     LIMIT ${AT_ONCE}
     FOR UPDATE SKIP LOCKED))`)
 
-/** Gives a fair key to the messages that nodes of older releases have added without one. */
+/** Gives a fair key to the messages of a sender that did not know yet that the queue is fair. */
 export async function adoptKeyless(query: Query, queue: number): Promise<void> {
   await assignEmptyKey(query, { queue })
 }

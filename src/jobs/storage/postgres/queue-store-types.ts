@@ -113,7 +113,7 @@ export interface PostgresJobFacts {
   readonly parent?: string | undefined
   /** Runs with the same value supersede each other. */
   readonly rivals?: string | undefined
-  /** The run begins above the limit of its key, because a worker of release 0.5.0 asks for that. */
+  /** The run begins above the limit of its key. Only a stored run has the header for that. */
   readonly isNested?: true | undefined
   /** Set if the job's id comes from an event. `scheduledMs` is then when that event was sent. */
   readonly isOfEvent?: true | undefined

@@ -2,9 +2,9 @@
  * Tells other nodes what this one has committed, so that their consumers and their callers of
  * `result()` need not wait for the next poll. A lost wake-up therefore costs only time.
  *
- * The news travels over the fabric's links. `NOTIFY` is the fallback for nodes that have no link or
- * run an older release. It takes one lock for the whole server until its transaction commits, so it
- * is always a statement of its own.
+ * The news travels over the fabric's links. `NOTIFY` is the fallback for nodes that have no link.
+ * It takes one lock for the whole server until its transaction commits, so it is always a statement
+ * of its own.
  */
 
 import type { Query } from '../../../core/storage/postgres/query.ts'

@@ -1,6 +1,6 @@
 /**
- * Stores jobs in SQLite. The tables are not part of the versioned file format, so that the previous
- * release can still open the file. That release ignores them.
+ * Stores jobs in SQLite. The tables are not part of the versioned file format, and are created when
+ * a file that lacks them is opened.
  */
 import type { DatabaseSync } from 'node:sqlite'
 import { prepared } from '../../../core/storage/sqlite/database.ts'
@@ -95,7 +95,7 @@ export const JOB_TABLES = `
     UPDATE job_count SET ended = ended - OLD.has_ended WHERE queue = OLD.queue;
     DELETE FROM job_part WHERE queue = OLD.queue AND id = OLD.id;
   END;
-  -- The number of a queue can be used again, also by a release that does not know these tables.
+  -- The number of a queue can be used again.
   CREATE TRIGGER IF NOT EXISTS job_queue_deleted AFTER DELETE ON queue BEGIN
     DELETE FROM job WHERE queue = OLD.number;
     DELETE FROM job_part WHERE queue = OLD.number;

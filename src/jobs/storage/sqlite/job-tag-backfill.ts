@@ -1,7 +1,7 @@
 /**
- * Adds the parts for the tags of jobs that release 0.6.0 has stored, which have only the header.
+ * Adds the parts for the tags of stored jobs that have them only in their header.
  * The header is deleted when its job completes, so this runs as the file is opened, if the file has
- * tags or comes from an earlier release. Otherwise it waits for the first search by tags.
+ * tags or lacks their tables. Otherwise it waits for the first search by tags.
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { prepared } from '../../../core/storage/sqlite/database.ts'

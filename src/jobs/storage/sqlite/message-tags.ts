@@ -1,6 +1,6 @@
 /**
- * Finds messages by their tags. Release 0.6.0 ignores the table, and may have added and removed
- * messages since it was last used. The first search after a start repairs that.
+ * Finds messages by their tags. A stored file may have messages that were added or removed without
+ * a change of this table. The first search after a start repairs that.
  */
 import type { DatabaseSync } from 'node:sqlite'
 import { prepared } from '../../../core/storage/sqlite/database.ts'

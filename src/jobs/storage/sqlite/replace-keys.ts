@@ -1,7 +1,7 @@
 /**
  * Tracks the latest message for each `replace_key`. The table is not part of the versioned file
- * format. The previous release ignores it, so rows for messages that were removed in the meantime
- * are deleted when the file is opened.
+ * format, so a stored file may have rows for messages that were removed without it. They are
+ * deleted when the file is opened.
  */
 import type { DatabaseSync } from 'node:sqlite'
 import { prepared } from '../../../core/storage/sqlite/database.ts'

@@ -174,7 +174,7 @@ export class NodeHost {
       deps.machine,
       () => machineViews.get(settings)?.takeStorage(),
       (storage) => this.meters?.measuredStorage(storage) ?? storage,
-      { isEncrypted: deps.keyring !== undefined, passiveStorage: deps.passiveStorage },
+      deps.passiveStorage,
     )
     this.refusals = createRefusalLedger(env.clock, { max: REFUSALS_KEPT })
     this.foreign = createForeignOffers(env.clock, settings)

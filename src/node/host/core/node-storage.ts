@@ -31,15 +31,14 @@ export function createNodeStorage(
   machine: Pick<Machine, 'openStorage'> | undefined,
   beforeOpen: () => void,
   measured: (storage: QueueStorage) => QueueStorage = (storage) => storage,
-  contents?: { readonly isEncrypted: boolean; readonly passiveStorage?: QueueStorage | undefined },
+  passiveStorage?: QueueStorage,
 ) {
-  let storage = contents?.passiveStorage
+  let storage = passiveStorage
   const wait = new DatabaseWait(env)
 
   function opened(): QueueStorage | undefined {
     beforeOpen()
-    if (machine === undefined)
-      return loaded?.openStorage(settings, wait, { ...contents, log: env.log })
+    if (machine === undefined) return loaded?.openStorage(settings, wait, env.log)
     return settings.persistenceConfig === null ? undefined : machine.openStorage(settings)
   }
 

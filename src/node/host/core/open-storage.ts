@@ -21,7 +21,7 @@ export async function loadDatabase({ persistenceConfig: config }: StorageSetting
 export function openStorage(
   settings: Settings,
   wait: DatabaseWait,
-  { isEncrypted = false, log }: { readonly isEncrypted?: boolean; readonly log?: LogScope } = {},
+  log: LogScope,
 ): QueueStorage | undefined {
   const { clusterId, databaseUrl, name, persistenceConfig: config } = settings
   if (config === null) return undefined
@@ -39,7 +39,6 @@ export function openStorage(
   if (config.mode !== 'sqlite') return openMemoryStorage()
   return sqlite.openSqliteStorage({
     directory: storageDirectory({ clusterId, name, persistenceConfig: config }),
-    isEncrypted,
     filename: config.sqliteFilename,
     node: name,
     synchronous: config.sqliteSynchronous,

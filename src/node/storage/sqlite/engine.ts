@@ -9,12 +9,7 @@ import { networkOf } from '../../../core/storage/disk-space.ts'
 import { isNothingToReplace, StorageError } from '../../../core/storage/errors.ts'
 import { isEmptyFile } from '../../../core/storage/sqlite/database.ts'
 import { lockDirectory, makeDirectory } from '../../../core/storage/sqlite/directory-lock.ts'
-import {
-  bringUpToDate,
-  isMarkedEncrypted,
-  markEncrypted,
-  readIndexes,
-} from '../../../core/storage/sqlite/format.ts'
+import { bringUpToDate, readIndexes } from '../../../core/storage/sqlite/format.ts'
 import { createKeyValueTable } from '../../../core/storage/sqlite/key-value-table.ts'
 import { createLogTable } from '../../../core/storage/sqlite/log-table.ts'
 import { Scrubber } from '../../../core/storage/sqlite/scrub/scrubber.ts'
@@ -40,8 +35,6 @@ import { placeRestored, restoredCopy } from './restored.ts'
 export interface SqliteOptions {
   readonly directory: string
   readonly filename: string
-  /** Whether the node encrypts the values that it stores. */
-  readonly isEncrypted?: boolean | undefined
   /**
    * The name of the node that owns the directory. It appears in the error that another node gets if
    * it tries to use the same directory.
@@ -78,7 +71,6 @@ export interface OpenedFile {
    */
   readonly path: string
   readonly remarks: readonly StorageRemark[]
-  readonly isEncrypted?: boolean
 }
 
 export type Engine = ReturnType<typeof openEngine>
@@ -250,7 +242,7 @@ export function openEngine(options: SqliteOptions) {
       const isDamaged = hasNotedDamage(path)
       return { ...limit.read(), synchronous: LEVELS[row.synchronous], isDamaged }
     },
-    ...wholeFile(tables, path, () => transact(() => queues.tidy())),
+    scrub: () => answerFrom(path, () => scrubStep(tables, () => transact(() => queues.tidy()))),
     /** Does one batch of background cleanup. Returns true if there is more to do. */
     tidy(): boolean {
       try {
@@ -264,22 +256,11 @@ export function openEngine(options: SqliteOptions) {
   }
 }
 
-function wholeFile(
-  { db, queues, scrubber }: ReturnType<typeof openTables>,
-  path: string,
-  tidy: () => void,
-) {
-  return {
-    isEncrypted: isMarkedEncrypted(db),
-    mark: () => answerFrom(path, () => markEncrypted(db)),
-    scrub: () =>
-      answerFrom(path, () => {
-        if (scrubber.isRunning || !queues.hasEnded) return scrubber.step()
-        // The rows of deleted queues go first, because the file would otherwise keep them.
-        tidy()
-        return 'more'
-      }),
-  }
+function scrubStep({ queues, scrubber }: ReturnType<typeof openTables>, tidy: () => void) {
+  if (scrubber.isRunning || !queues.hasEnded) return scrubber.step()
+  // The rows of deleted queues go first, because the file would otherwise keep them.
+  tidy()
+  return 'more'
 }
 
 function answerFrom(path: string, work: () => unknown): EngineAnswer {
@@ -376,7 +357,6 @@ function openTables(path: string, options: SqliteOptions, undo: (() => void)[]) 
     // A kill during an erasure leaves a log, which this mode reads without shared memory.
     if (!writeAheadLog) db.exec('PRAGMA locking_mode = EXCLUSIVE')
     bringUpToDate(db, path)
-    if (options.isEncrypted) markEncrypted(db)
     if (writeAheadLog) db.exec('PRAGMA journal_mode = WAL')
     else useRollbackJournal(db)
     db.exec(`PRAGMA synchronous = ${synchronous}`)

@@ -17,7 +17,7 @@ import { type Packed, type PostedAnswer, packCalls, unpackAnswers } from './pack
 import type { Posted } from './worker.ts'
 
 interface Pending {
-  readonly asked: Call | 'open' | 'status' | 'mark' | 'scrub' | 'close'
+  readonly asked: Call | 'open' | 'status' | 'scrub' | 'close'
   readonly bytes: number
   readonly resolve: (value: unknown) => void
   readonly reject: (error: unknown) => void

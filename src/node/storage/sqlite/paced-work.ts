@@ -29,8 +29,8 @@ export function sharedScrubs(group: GroupCommit): () => Promise<void> {
 }
 
 /**
- * Wraps `group.ask`. The first search by tags must check its table for rows that an older release
- * has not indexed, so it waits until that has been done in steps.
+ * Wraps `group.ask`. The first search by tags must check its table for stored rows that are not
+ * indexed, so it waits until that has been done in steps.
  */
 export function askAfterIndexing(group: GroupCommit): (call: Call) => Promise<unknown> {
   const tables = new Map<string, Promise<void> | 'indexed'>()

@@ -72,13 +72,6 @@ export function openSqliteStorage(options: SqliteOptions): LocalQueueStorage {
     get remarks() {
       return file.remarks
     },
-    get isEncrypted() {
-      return file.isEncrypted
-    },
-    async markEncrypted() {
-      await group.ask('mark')
-      file = { ...file, isEncrypted: true }
-    },
     isDurable: true,
     now: calledStores(group.call.bind(group)),
     opened,

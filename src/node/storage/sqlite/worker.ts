@@ -27,7 +27,7 @@ export interface WorkerInit {
 }
 
 /** A request to the worker: a packed group of calls, or a control command. */
-export type Posted = Packed | 'open' | 'status' | 'mark' | 'scrub' | 'close'
+export type Posted = Packed | 'open' | 'status' | 'scrub' | 'close'
 
 const { announces, options, port, signal } = workerData as WorkerInit
 let engine: Engine | undefined
@@ -53,7 +53,7 @@ function tidy(): void {
 port.on('message', (asked: Posted) => {
   if (engine === undefined) return
   if (asked === 'status') return reply([{ value: engine.status() }])
-  if (asked === 'mark' || asked === 'scrub') return reply([posted(engine[asked]())])
+  if (asked === 'scrub') return reply([posted(engine.scrub())])
   if (asked === 'close') {
     engine.close()
     engine = undefined
@@ -66,8 +66,8 @@ port.on('message', (asked: Posted) => {
 
 try {
   engine = openEngine(options)
-  const { isEncrypted, path, remarks } = engine
-  reply([{ value: { isEncrypted, path, remarks } satisfies OpenedFile }])
+  const { path, remarks } = engine
+  reply([{ value: { path, remarks } satisfies OpenedFile }])
 } catch (error) {
   reply([{ failure: failureOf(error) }])
   port.close()

@@ -100,7 +100,7 @@ class Attempt {
     // If TLS fails with the certificates that the URL names, the user must hear of it.
     if (namesTlsFile(parameters)) return false
     // With TLS 1.3, a client certificate is rejected after the handshake, and libpq then gives up.
-    // Without `sslmode`, release 0.4.0 got in, because it never tried encryption.
+    // Without `sslmode`, the `pg` driver gets in, because it never tries encryption.
     return !this.#isHandshakeDone || parameters.get('sslmode') === undefined
   }
 

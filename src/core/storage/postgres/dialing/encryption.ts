@@ -54,8 +54,8 @@ export function namesTlsFile({ written }: Parameters): boolean {
 }
 
 /**
- * Where this checks more than libpq, release 0.4.0 did so too. Checking less would silently take
- * protection away from its users.
+ * Where this checks more than libpq, the `pg` driver does so too. Checking less would silently
+ * weaken a URL that an application also gives to that driver.
  */
 function modeOf(parameters: Parameters): Mode {
   const { written } = parameters

@@ -3,7 +3,7 @@
  *
  * A message that waits behind another one of its key is *parked*. It is still ready, but it is not
  * in the indexes that fetches read. Parking never decides the order: a fetch checks each message
- * that it finds, and earlier releases ignore the column. Only one rule must therefore hold:
+ * that it finds. Only one rule must therefore hold:
  *
  * **If the first ready message of a key is parked, then another message of that key has begun, or
  * the key is listed in `mpreg.key_change`.**

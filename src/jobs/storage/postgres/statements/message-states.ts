@@ -1,6 +1,6 @@
 /**
  * The states of a row in `mpreg.message`, as SQL conditions. They follow from which of `due`,
- * `consumers` and `died` are set, because nodes of earlier releases write only those columns.
+ * `consumers` and `died` are set.
  *
  * While subscribers of the node `owner` have a message, `consumers` is an empty array. A message
  * with `deliveries_max = 0` belongs to a cancelled job whose handler still runs. It only holds its
