@@ -1,15 +1,15 @@
 /** What replicas do when their database goes back in time. Each test has a server of its own. */
 import { join } from 'node:path'
-import { beforeAll, describe, it, type TestContext } from 'vitest'
+import { describe, it, type TestContext } from 'vitest'
 import type * as Mpreg from '../../../src/index.ts'
 import { all, next, rest } from '../../jobs/output/events.ts'
-import { buildRelease } from '../../releases/releases.ts'
-import { tested } from '../../support/matrix.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { isPostgresNeeded, type PostgresServer } from '../storage/postgres-server.ts'
 import {
   baseBackup,
   coldCopy,
+  createEarlierSchema,
   dump,
   PATIENCE,
   run,
@@ -83,48 +83,51 @@ function watch(node: Mpreg.Node, after: number | undefined): unknown[] {
 }
 
 describe.runIf(isPostgresNeeded)('a restored database', () => {
-  // A build blocks the event loop, so no replica may be running in this process.
-  beforeAll(() => void tested('0.4.0').map(buildRelease))
+  it.for(sampleOf(Object.entries(BACKUPS)))(
+    'under running replicas: %s',
+    async ([, backUp], test) => {
+      const { expect } = test
+      const { server, url } = await startShop(test)
+      const [ada, bob] = await Promise.all([startReplica(test, url), startReplica(test, url)])
+      const saved = await locksOf(ada).set('open', 'saved')
+      const restore = await backUp(server, url)
 
-  it.for(Object.entries(BACKUPS))('under running replicas: %s', async ([, backUp], test) => {
-    const { expect } = test
-    const { server, url } = await startShop(test)
-    const [ada, bob] = await Promise.all([startReplica(test, url), startReplica(test, url)])
-    const saved = await locksOf(ada).set('open', 'saved')
-    const restore = await backUp(server, url)
+      await nextToken(bob)
+      const highest = await tokenAfterMany(ada)
+      const held = await locksOf(ada).lock('held', { leaseSeconds: 15 })
+      const ahead = watch(ada, saved)
+      const lost = await locksOf(ada).set('open', 'lost')
+      await expect.poll(() => ahead, PATIENCE).toEqual(['lost'])
+      await restore()
 
-    await nextToken(bob)
-    const highest = await tokenAfterMany(ada)
-    const held = await locksOf(ada).lock('held', { leaseSeconds: 15 })
-    const ahead = watch(ada, saved)
-    const lost = await locksOf(ada).set('open', 'lost')
-    await expect.poll(() => ahead, PATIENCE).toEqual(['lost'])
-    await restore()
+      expect(await nextToken(bob)).toBeGreaterThan(Math.max(highest, held.token))
+      await expect.poll(() => ahead, PATIENCE).toEqual(['lost', 'HistoryGoneError'])
+      await expect.poll(() => held.signal.aborted, PATIENCE).toBe(true)
+      expect(await locksOf(ada).get('open')).toMatchObject({ value: 'saved', revision: saved })
+      const behind = watch(ada, saved)
+      expect(await locksOf(bob).set('open', 'again', saved)).toBeGreaterThan(lost as number)
+      await expect.poll(() => behind, PATIENCE).toEqual(['again'])
 
-    expect(await nextToken(bob)).toBeGreaterThan(Math.max(highest, held.token))
-    await expect.poll(() => ahead, PATIENCE).toEqual(['lost', 'HistoryGoneError'])
-    await expect.poll(() => held.signal.aborted, PATIENCE).toBe(true)
-    expect(await locksOf(ada).get('open')).toMatchObject({ value: 'saved', revision: saved })
-    const behind = watch(ada, saved)
-    expect(await locksOf(bob).set('open', 'again', saved)).toBeGreaterThan(lost as number)
-    await expect.poll(() => behind, PATIENCE).toEqual(['again'])
+      await ada.declareQueue('orders')
+      bob.consume<number>('orders', ({ payload }) => payload + 1, { onError() {} })
+      expect(await (await ada.submit('orders', 1)).result()).toBe(2)
+      const registered = () => sql(url, 'SELECT FROM mpreg.replica WHERE ended IS NULL')
+      await expect.poll(registered, PATIENCE).toHaveLength(2)
+    },
+  )
 
-    await ada.declareQueue('orders')
-    bob.consume<number>('orders', ({ payload }) => payload + 1, { onError() {} })
-    expect(await (await ada.submit('orders', 1)).result()).toBe(2)
-    const registered = () => sql(url, 'SELECT FROM mpreg.replica WHERE ended IS NULL')
-    await expect.poll(registered, PATIENCE).toHaveLength(2)
-  })
-
-  it.for(Object.entries(LEAVING_TRACES))('while no replica runs: %s', async ([, backUp], test) => {
-    const { server, url } = await startShop(test)
-    const before = await startReplica(test, url)
-    const restore = await backUp(server, url)
-    const highest = await tokenAfterMany(before)
-    await before.stop()
-    await restore()
-    test.expect(await nextToken(await startReplica(test, url))).toBeGreaterThan(highest)
-  })
+  it.for(sampleOf(Object.entries(LEAVING_TRACES)))(
+    'while no replica runs: %s',
+    async ([, backUp], test) => {
+      const { server, url } = await startShop(test)
+      const before = await startReplica(test, url)
+      const restore = await backUp(server, url)
+      const highest = await tokenAfterMany(before)
+      await before.stop()
+      await restore()
+      test.expect(await nextToken(await startReplica(test, url))).toBeGreaterThan(highest)
+    },
+  )
 
   it('raises the tokens each time that the same dump is restored', async (test) => {
     const { server, url } = await startShop(test)
@@ -231,43 +234,41 @@ describe.runIf(isPostgresNeeded)('a restored database', () => {
     await test.expect.poll(stored, PATIENCE).toHaveLength(1)
   })
 
-  it.for(tested('0.4.0'))(
-    'is migrated by running replicas if release %s made the dump',
-    async (version, test) => {
-      const { server, url } = await startShop(test)
-      const release = await import(buildRelease(version).module('index.js'))
-      const old = await startReplica(test, url, undefined, release)
-      await old.declareQueue('orders')
-      const job = await old.submit('orders', 1)
-      const restore = await dump(server, url)
-      await old.stop()
-      const node = await startReplica(test, url)
-      const highest = await tokenAfterMany(node)
-      await restore()
-      test.expect(await nextToken(node)).toBeGreaterThan(highest)
-      const handled = new Promise((resolve) =>
-        node.consume('orders', ({ messageId }) => resolve(messageId)),
-      )
-      test.expect(await handled).toBe(job.id)
-    },
-  )
+  it('is migrated by running replicas if the dump has an earlier schema', async (test) => {
+    const { server, url } = await startShop(test)
+    const node = await startReplica(test, url)
+    await node.declareQueue('orders')
+    const job = await node.submit('orders', 1)
+    const [{ message, queue }] = (await sql(
+      url,
+      'SELECT to_json(q)::text AS queue, to_json(m)::text AS message FROM mpreg.queue q JOIN mpreg.message m ON queue = number',
+    )) as [{ queue: string; message: string }]
+    await createEarlierSchema(server.url)
+    await sql(
+      server.url,
+      `INSERT INTO mpreg.queue SELECT * FROM json_populate_record(NULL::mpreg.queue, $$${queue}$$);
+       INSERT INTO mpreg.message SELECT * FROM json_populate_record(NULL::mpreg.message, $$${message}$$)`,
+    )
+    const restore = await dump(server, server.url)
+    const highest = await tokenAfterMany(node)
+    await restore(url)
+    test.expect(await nextToken(node)).toBeGreaterThan(highest)
+    node.consume('orders', () => 'shipped')
+    test.expect(await node.job('orders', job.id).result()).toBe('shipped')
+  })
 
-  it.for(tested('0.4.0'))(
-    'is migrated again if a dump of release %s with --clean has left the newer objects',
-    async (version, test) => {
-      const { server, url } = await startShop(test)
-      const release = await import(buildRelease(version).module('index.js'))
-      await (await startReplica(test, url, undefined, release)).stop()
-      const file = join(server.folder, 'clean.sql')
-      await run(server, 'pg_dump', '--schema=mpreg', '--clean', `--file=${file}`, url)
-      const before = await startReplica(test, url)
-      const highest = await tokenAfterMany(before)
-      await before.stop()
-      // The dump fails to drop the schema, and psql goes on.
-      await run(server, 'psql', '-X', `--file=${file}`, url)
-      test.expect(await nextToken(await startReplica(test, url))).toBeGreaterThan(highest)
-    },
-  )
+  it('is migrated again if an earlier dump with --clean has left the newer objects', async (test) => {
+    const { server, url } = await startShop(test)
+    await createEarlierSchema(url)
+    const file = join(server.folder, 'clean.sql')
+    await run(server, 'pg_dump', '--schema=mpreg', '--clean', `--file=${file}`, url)
+    const before = await startReplica(test, url)
+    const highest = await tokenAfterMany(before)
+    await before.stop()
+    // The dump fails to drop the schema, and psql goes on.
+    await run(server, 'psql', '-X', `--file=${file}`, url)
+    test.expect(await nextToken(await startReplica(test, url))).toBeGreaterThan(highest)
+  })
 
   it('gets higher tokens from raise-tokens if nothing reveals the restore', async (test) => {
     const { expect } = test

@@ -3,9 +3,11 @@ import { execFile, execFileSync } from 'node:child_process'
 import { renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { Pool } from 'pg'
+import { Client, Pool } from 'pg'
 import type { TestContext } from 'vitest'
-import * as present from '../../../src/index.ts'
+import { createNode, type Node } from '../../../src/index.ts'
+import { MIGRATIONS } from '../../../src/node/storage/postgres/migrations/all.ts'
+import { migrate } from '../../../src/node/storage/postgres/schema.ts'
 import { createPostgresServer, type PostgresServer } from '../storage/postgres-server.ts'
 
 export const PATIENCE = { timeout: 90_000, interval: 100 }
@@ -20,16 +22,15 @@ export async function startServer({ onTestFinished }: TestContext): Promise<Post
 export async function startReplica(
   { onTestFinished }: TestContext,
   databaseUrl: string,
-  prepare: (node: present.Node) => void = () => {},
-  release: typeof present = present,
-): Promise<present.Node> {
+  prepare: (node: Node) => void = () => {},
+): Promise<Node> {
   const quiet = {
     host: '127.0.0.1',
     port: 0,
     logLevel: 'CRITICAL',
     monitoringEnabled: false,
   } as const
-  const node = await release.createNode({ ...quiet, databaseUrl })
+  const node = await createNode({ ...quiet, databaseUrl })
   onTestFinished(() => node.stop())
   prepare(node)
   await node.start()
@@ -43,6 +44,14 @@ export async function sql<Row>(url: string, text: string): Promise<Row[]> {
   } finally {
     await pool.end()
   }
+}
+
+/** Creates a schema that has jobs and replicas, but no epochs and no columns for a job's facts. */
+export async function createEarlierSchema(url: string): Promise<void> {
+  const client = new Client({ connectionString: url })
+  await client.connect()
+  const migrations = MIGRATIONS.filter(({ number }) => number <= 50)
+  await migrate(client, 'the database', { migrations }).finally(() => client.end())
 }
 
 /** Runs a program of PostgreSQL. A restore that loses a deadlock is repeated, as the guide says. */

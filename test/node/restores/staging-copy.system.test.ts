@@ -1,9 +1,8 @@
 /** `mpreg storage prepare-copy`, on dumps of a production database that keeps running. */
-import { beforeAll, describe, it, type TestContext } from 'vitest'
-import * as present from '../../../src/index.ts'
+import { readFileSync } from 'node:fs'
+import { describe, it, type TestContext } from 'vitest'
+import type { Node } from '../../../src/index.ts'
 import { suspended } from '../../jobs/workflows/flows.ts'
-import { buildRelease } from '../../releases/releases.ts'
-import { tested } from '../../support/matrix.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 import { dump, PATIENCE, sql, startReplica, startServer } from './servers.ts'
@@ -12,7 +11,7 @@ const ALL_WORK = ['charged', 'failure', 'mail delayed', 'mail tick']
 const prepareCopy = (...words: string[]) => mpreg(['storage', 'prepare-copy', ...words])
 
 /** Declares what production and staging both declare. It returns the work that has been done. */
-async function runApplication(node: present.Node, hasHandlers = true): Promise<Set<string>> {
+async function runApplication(node: Node, hasHandlers = true): Promise<Set<string>> {
   const done = new Set<string>()
   await node.declareQueue('mails')
   await node.declareQueue('pages', { maxRetries: 0 })
@@ -30,9 +29,9 @@ async function runApplication(node: present.Node, hasHandlers = true): Promise<S
 }
 
 /** Returns a copy in which a delayed message, a tick, a sleeping run and a failure are all due. */
-async function copyProduction(test: TestContext, release = present) {
+async function copyProduction(test: TestContext) {
   const server = await startServer(test)
-  const production = await startReplica(test, server.url, undefined, release)
+  const production = await startReplica(test, server.url)
   await runApplication(production, false)
   await production.send('mails', 'delayed', { delaySeconds: 600 })
   await production.declareQueue('running', { maxRetries: 0, defaultVisibilityTimeoutSeconds: 600 })
@@ -55,7 +54,7 @@ async function copyProduction(test: TestContext, release = present) {
 }
 
 /** Resolves when a queue of staging's own has had several ticks, and has reported a failure. */
-async function ownWorkHasRun({ expect }: TestContext, node: present.Node): Promise<void> {
+async function ownWorkHasRun({ expect }: TestContext, node: Node): Promise<void> {
   let ticks = 0
   await node.declareQueue('own', { maxRetries: 0 })
   await node.anywhere.queues.schedule('own', 'often', { cron: '* * * * * *', payload: null })
@@ -70,48 +69,51 @@ async function ownWorkHasRun({ expect }: TestContext, node: present.Node): Promi
 }
 
 describe.runIf(isPostgresNeeded)('a copy for staging', () => {
-  // A build blocks the event loop, so no replica may be running in this process.
-  beforeAll(() => void tested('0.4.0').map(buildRelease))
+  it('runs none of the copied work until its queues are resumed', async (test) => {
+    const { expect } = test
+    const { url } = await copyProduction(test)
+    const { code, stdout } = await prepareCopy(url, '--yes')
+    expect(code).toBe(0)
+    expect(stdout).toMatch(/workflow\.pay.*mpreg queue resume.*--discard/s)
+    for (const table of ['replica', 'owner', 'lease'])
+      expect(await sql(url, `SELECT FROM mpreg.${table}`)).toEqual([])
 
-  it.for(['this release', ...tested('0.4.0')])(
-    'of %s runs none of the copied work until its queues are resumed',
-    async (version, test) => {
-      const { expect } = test
-      const release =
-        version === '0.4.0' ? await import(buildRelease(version).module('index.js')) : present
-      const { url } = await copyProduction(test, release)
-      const { code, stdout } = await prepareCopy(url, '--yes')
-      expect(code).toBe(0)
-      expect(stdout).toMatch(/workflow\.pay.*mpreg queue resume.*--discard/s)
-      for (const table of ['replica', 'owner', 'lease'])
-        expect(await sql(url, `SELECT FROM mpreg.${table}`)).toEqual([])
-
-      const running = `SELECT attempt, consumers FROM mpreg.message
+    const running = `SELECT attempt, consumers FROM mpreg.message
         WHERE queue = (SELECT number FROM mpreg.queue WHERE name = 'running')`
-      expect(await sql(url, running)).toEqual([{ attempt: 0, consumers: null }])
+    expect(await sql(url, running)).toEqual([{ attempt: 0, consumers: null }])
 
-      const messages = () =>
-        sql(url, "SELECT name FROM mpreg.message WHERE body LIKE '%tick%' ORDER BY 1")
-      const copied = await messages()
-      const staging = await startReplica(test, url)
-      const done = await runApplication(staging)
-      await ownWorkHasRun(test, staging)
-      expect([...done]).toEqual([])
-      expect(await messages()).toEqual(copied)
-      expect(staging.listPeers()).toEqual([])
+    const messages = () =>
+      sql(url, "SELECT name FROM mpreg.message WHERE body LIKE '%tick%' ORDER BY 1")
+    const copied = await messages()
+    const staging = await startReplica(test, url)
+    const done = await runApplication(staging)
+    await ownWorkHasRun(test, staging)
+    expect([...done]).toEqual([])
+    expect(await messages()).toEqual(copied)
+    expect(staging.listPeers()).toEqual([])
 
-      await sql(url, "DELETE FROM mpreg.message WHERE body LIKE '%tick%'")
-      for (const queue of ['mails', 'pages', 'workflow.pay'])
-        expect(await mpreg(['queue', 'resume', queue, '--url', staging.url])).toMatchObject({
-          code: 0,
-        })
-      await expect.poll(() => [...done].sort(), PATIENCE).toEqual(ALL_WORK)
+    await sql(url, "DELETE FROM mpreg.message WHERE body LIKE '%tick%'")
+    for (const queue of ['mails', 'pages', 'workflow.pay'])
+      expect(await mpreg(['queue', 'resume', queue, '--url', staging.url])).toMatchObject({
+        code: 0,
+      })
+    await expect.poll(() => [...done].sort(), PATIENCE).toEqual(ALL_WORK)
 
-      // From now on, a pause is an ordinary one, during which ticks are added.
-      await mpreg(['queue', 'pause', 'mails', '--url', staging.url])
-      await expect.poll(async () => (await messages()).length, PATIENCE).toBeGreaterThan(3)
-    },
-  )
+    // From now on, a pause is an ordinary one, during which ticks are added.
+    await mpreg(['queue', 'pause', 'mails', '--url', staging.url])
+    await expect.poll(async () => (await messages()).length, PATIENCE).toBeGreaterThan(3)
+  })
+
+  it('is migrated and paused if it has an earlier schema', async (test) => {
+    const { url } = await startServer(test)
+    await sql(
+      url,
+      readFileSync(new URL('../storage/postgres-format-1.sql', import.meta.url), 'utf8'),
+    )
+    test.expect(await prepareCopy(url, '--yes')).toMatchObject({ code: 0 })
+    const taken = `SELECT paused, attempt, consumers FROM mpreg.queue, mpreg.message m WHERE m.name = 'taken'`
+    test.expect(await sql(url, taken)).toEqual([{ paused: true, attempt: 0, consumers: null }])
+  })
 
   it('has only its own work after --discard', async (test) => {
     const { expect } = test

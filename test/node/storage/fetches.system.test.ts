@@ -13,6 +13,7 @@ import { PostgresQueueTables } from '../../../src/jobs/storage/postgres/queues.t
 import { surveyQueues } from '../../../src/jobs/storage/postgres/statements/spans.ts'
 import { Wakes } from '../../../src/jobs/storage/postgres/wakes.ts'
 import { openPostgresStorage } from '../../../src/node/storage/index.ts'
+import { sampled } from '../../support/sampled.ts'
 import { createPostgresServer, isPostgresNeeded, type PostgresServer } from './postgres-server.ts'
 
 /** The audit would hide a mistake, so it examines almost nothing. */
@@ -98,10 +99,15 @@ describe.runIf(isPostgresNeeded)('fetches from PostgreSQL', () => {
       one('begin', { count, rank }),
       one('commit', { count }),
     )
+    const commitAll = async () => {
+      for (const application of applications) await application.query('COMMIT')
+    }
     let skipping = 0
     const property = fc.property(
       fc.array(operation, { minLength: 10, maxLength: 60, size: 'max' }),
       async (operations: { does: string; count?: number; rank?: number }[]) => {
+        // A case that fails must not leave its transactions open for the next one.
+        await using _ = { [Symbol.asyncDispose]: commitAll }
         const { add, claim, plain, queue, store, take } = await open(TINY)
         const held: string[] = []
         for (const { count = 0, does, rank } of operations) {
@@ -134,15 +140,12 @@ describe.runIf(isPostgresNeeded)('fetches from PostgreSQL', () => {
           const [ours, whole] = [(await store.list())[0], (await plain.list())[0]]
           expect({ ...ours, nowMs: 0 }).toEqual({ ...whole, nowMs: 0 })
         }
-        for (const application of applications) await application.query('COMMIT')
+        await commitAll()
         expect(await store.peek(queue, 999)).toEqual(await plain.peek(queue, 999))
       },
     )
-    const commitAll = async () => {
-      for (const application of applications) await application.query('COMMIT')
-    }
-    await fc.assert(property.afterEach(commitAll), { numRuns: 60, seed: 1 })
-    expect(skipping).toBeGreaterThan(500)
+    await fc.assert(property, { numRuns: sampled(60), seed: 1 })
+    expect(skipping).toBeGreaterThan(sampled(500))
   })
 
   it('read no more pages as dead rows pile up behind a snapshot', async () => {

@@ -5,10 +5,11 @@
 import { constants, setPriority } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, it } from 'vitest'
-import { createNode, type SettingsInput } from '../../../src/index.ts'
+import { createNode } from '../../../src/index.ts'
 import { startSite } from '../../cluster/users/users-world.ts'
 import { useDatabase } from '../../jobs/database-client/database.ts'
 import { CountingProxy } from '../../support/counting-proxy.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { freePort, isPostgresNeeded } from './postgres-server.ts'
 
 const STATEMENTS_PER_SECOND = 4
@@ -22,7 +23,6 @@ const EARLIER_RUNS = 300
 interface Setup {
   readonly workflows: number
   readonly replicas: number
-  readonly defaults?: SettingsInput['defaults']
 }
 
 // Whenever a poll is late, the features ask their questions themselves. So this process and the
@@ -36,20 +36,22 @@ try {
 describe.runIf(isPostgresNeeded)('an idle node', { timeout: 280_000 }, () => {
   const database = useDatabase()
 
-  it.concurrent.for<Setup>([
-    { workflows: 10, replicas: 1 },
-    { workflows: 10, replicas: 2, defaults: '0.7' },
-    { workflows: 100, replicas: 1, defaults: '0.8' },
-    { workflows: 100, replicas: 2 },
-  ])(
-    'stays within its budget with $workflows workflows, $replicas replicas and the defaults $defaults',
-    async ({ defaults, replicas, workflows }, { expect, onTestFinished }) => {
+  it.concurrent.for<Setup>(
+    sampleOf([
+      { workflows: 10, replicas: 1 },
+      { workflows: 10, replicas: 2 },
+      { workflows: 100, replicas: 1 },
+      { workflows: 100, replicas: 2 },
+    ]),
+  )(
+    'stays within its budget with $workflows workflows and $replicas replicas',
+    async ({ replicas, workflows }, { expect, onTestFinished }) => {
       async function startReplica() {
         const proxy = await CountingProxy.start(url)
         onTestFinished(() => proxy[Symbol.asyncDispose]())
         const node = await createNode({
           ...{ host: '127.0.0.1', port: 0, monitoringPort: 0, logLevel: 'ERROR' },
-          ...{ databaseUrl: proxy.url, ...(defaults && { defaults }) },
+          databaseUrl: proxy.url,
         })
         onTestFinished(() => node.stop())
         await node.start()

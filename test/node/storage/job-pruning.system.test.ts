@@ -3,18 +3,18 @@ import { it } from 'vitest'
 import type { PostgresJobCounts } from '../../../src/jobs/storage/index.ts'
 import { openPostgresStorage } from '../../../src/node/storage/index.ts'
 import { comparePruning, type PrunedTable } from './job-pruning.ts'
-import { createPostgresServer, isPostgresNeeded } from './postgres-server.ts'
+import { isPostgresNeeded } from './postgres-server.ts'
+import { createDatabase } from './shared-postgres.ts'
 
 const END = "INSERT INTO mpreg.job (queue, name, state, ended) VALUES ($1, $2, 'completed', now())"
 
 it.runIf(isPostgresNeeded)(
   'pruning in PostgreSQL deletes the jobs beyond its limits, unless they are held',
   async ({ onTestFinished }) => {
-    const server = await createPostgresServer()
-    await server.start()
-    const storage = openPostgresStorage({ url: server.url, cluster: 'oak', node: 'ada' })
-    const pool = new Pool({ connectionString: server.url })
-    onTestFinished(() => Promise.all([pool.end(), storage.close()]).then(() => server.dispose()))
+    const database = await createDatabase()
+    const storage = openPostgresStorage({ url: database.url, cluster: 'oak', node: 'ada' })
+    const pool = new Pool({ connectionString: database.url })
+    onTestFinished(() => Promise.all([pool.end(), storage.close()]).then(() => database.dispose()))
     await storage.opened
     const { shared } = storage
 

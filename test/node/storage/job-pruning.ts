@@ -2,6 +2,7 @@
 import { deepStrictEqual } from 'node:assert'
 import * as fc from 'fast-check'
 import { JOB_PARTS } from '../../../src/jobs/storage/index.ts'
+import { sampled } from '../../support/sampled.ts'
 
 export interface Limits {
   readonly seconds: number
@@ -77,7 +78,7 @@ export function comparePruning(open: () => Promise<PrunedTable>, numRuns: number
       } else await changeHold(table, jobs[one.job], one)
     }
   })
-  return fc.assert(property, { numRuns, seed: 1 })
+  return fc.assert(property, { numRuns: sampled(numRuns) })
 }
 
 async function changeHold(

@@ -26,7 +26,10 @@ async function databaseOf(
   release: keyof typeof LAST_MIGRATION_OF,
 ) {
   const { dispose, url } = await createDatabase()
-  const [session, migrating] = [new Client(url), new Client(url)]
+  const [session, migrating] = [
+    new Client({ connectionString: url }),
+    new Client({ connectionString: url }),
+  ]
   await Promise.all([session.connect(), migrating.connect()])
   let heartbeats: NodeJS.Timeout | undefined
   onTestFinished(async () => {

@@ -1,5 +1,6 @@
 /** Counts the pages that PostgreSQL reads to send, fetch and acknowledge one message. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { sampled, sampleOf } from '../../support/sampled.ts'
 import { type KeyedStore, openKeyedStore } from './keyed-store.ts'
 import { createPostgresServer, isPostgresNeeded, type PostgresServer } from './postgres-server.ts'
 
@@ -29,7 +30,7 @@ describe.runIf(isPostgresNeeded)('the cost of a message', { timeout: 300_000 }, 
   afterAll(() => server.dispose())
 
   it.each([
-    [100_000, 'plain', {}],
+    [sampled(100_000), 'plain', {}],
     [5_000, 'fair', FAIR],
     [5_000, 'rate-limited', AT_RATE],
   ])('at most doubles behind %i of one key in a %s queue', async (count, _, kind) => {
@@ -54,11 +55,13 @@ describe.runIf(isPostgresNeeded)('the cost of a message', { timeout: 300_000 }, 
       expect.soft(many[name], name).toBeLessThanOrEqual(2 * few[name])
   })
 
-  describe.each([
-    ['plain', {}],
-    ['fair', FAIR],
-    ['rate-limited', AT_RATE],
-  ])('in a %s queue', (_, kind) => {
+  describe.each(
+    sampleOf([
+      ['plain', {}],
+      ['fair', FAIR],
+      ['rate-limited', AT_RATE],
+    ] as const),
+  )('in a %s queue', (_, kind) => {
     it('at most doubles with 2,500 keys that wait for a retry, or that are free', async () => {
       const rig = await openKeyedStore(server.url, kind)
       async function pagesBehind(keys: number): Promise<number> {

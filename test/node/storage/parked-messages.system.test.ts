@@ -1,6 +1,8 @@
 /** Parking a message behind its order key must change neither what is delivered, nor when. */
 import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { sampled, sampleOf } from '../../support/sampled.ts'
+import { FIRST_SEED } from '../../support/sweeps.ts'
 import { type KeyedStore, openKeyedStore } from './keyed-store.ts'
 import { createPostgresServer, isPostgresNeeded, type PostgresServer } from './postgres-server.ts'
 
@@ -9,7 +11,7 @@ const KINDS = [
   ['fair', { keyLimits: { inFlight: null, perSecond: null } }],
 ] as const
 
-/** The messages that may be delivered, as a release without parking finds them. */
+/** The messages that may be delivered, as a search without parking finds them. */
 const DELIVERABLE = `
   SELECT name FROM mpreg.message c
   WHERE due IS NULL AND died IS NULL AND (attempt > 0 OR NOT EXISTS (
@@ -83,11 +85,11 @@ describe.runIf(isPostgresNeeded)('parked messages', { timeout: 300_000 }, () => 
   })
   afterAll(() => server.dispose())
 
-  it.each(KINDS)('keep their place in a %s queue', async (_, kind) => {
+  it.each(sampleOf(KINDS))('keep their place in a %s queue', async (_, kind) => {
     const rig = await openKeyedStore(server.url, kind)
     const { others, take } = operationsOf(rig, 'n')
     let parked = 0
-    for (const [which, n] of stepsOf(1, 800)) {
+    for (const [which, n] of await stepsOf(1, 800)) {
       await others[which]?.(n)
       if (which < others.length) continue
       const next = await rig.query<{ name: string }>(`${DELIVERABLE} LIMIT ${1 + (n % 9)}`)
@@ -101,7 +103,7 @@ describe.runIf(isPostgresNeeded)('parked messages', { timeout: 300_000 }, () => 
     const rig = await openKeyedStore(server.url)
     const nodes = [1, 2, 3, 4].map(async (seed) => {
       const { others, take } = operationsOf(rig, `${seed}`)
-      for (const [which, n] of stepsOf(seed, 300)) {
+      for (const [which, n] of await stepsOf(FIRST_SEED + seed, sampled(300))) {
         await (others[which] ?? take)(n)
         expect(await rig.query(STRANDED)).toEqual([])
       }

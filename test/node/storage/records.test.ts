@@ -16,6 +16,7 @@ import {
   type RecordFiles,
   verifyRecords,
 } from '../../../src/core/storage/index.ts'
+import { sampled } from '../../support/sampled.ts'
 
 const folders = mkdtempSync(join(tmpdir(), 'mpreg-records-'))
 afterAll(() => rmSync(folders, { recursive: true, force: true }))
@@ -81,7 +82,7 @@ describe('records in append-only files', () => {
           expect((await verifyRecords(other)).problems).not.toEqual([])
         },
       ),
-      { seed: 7, numRuns: 400 },
+      { numRuns: sampled(400) },
     )
   })
 

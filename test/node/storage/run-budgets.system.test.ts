@@ -21,11 +21,11 @@ async function steps(run: RunContext, count: number): Promise<void> {
 describe.runIf(isPostgresNeeded)('the statements', { timeout: 240_000 }, () => {
   const database = useDatabase()
 
-  async function start(settings: { readonly defaults?: '0.7' | '0.8' } = { defaults: '0.8' }) {
+  async function start() {
     const proxy = await CountingProxy.start(await database.another())
     onTestFinished(() => proxy[Symbol.asyncDispose]())
     const ports = { host: '127.0.0.1', port: 0, monitoringPort: 0 }
-    const given = { ...ports, ...settings, databaseUrl: proxy.url, logLevel: 'ERROR' } as const
+    const given = { ...ports, databaseUrl: proxy.url, logLevel: 'ERROR' } as const
     const node = await createNode(given)
     onTestFinished(() => node.stop())
     await node.start()
@@ -49,20 +49,13 @@ describe.runIf(isPostgresNeeded)('the statements', { timeout: 240_000 }, () => {
     return { node, expectWithin }
   }
 
-  it.each([
-    { settings: {}, besidesSteps: 2 },
-    { settings: { defaults: '0.7' }, besidesSteps: 3 },
-    { settings: { defaults: '0.8' }, besidesSteps: 3 },
-  ] as const)(
-    'of a run with $settings are one for each step, and $besidesSteps more',
-    async ({ besidesSteps, settings }) => {
-      const { expectWithin, node } = await start(settings)
-      for (const count of [1, 5]) {
-        const run = async () => (await node.workflows.start('flow-0', count)).result()
-        await expectWithin(count + besidesSteps, async () => run)
-      }
-    },
-  )
+  it('of a run are one for each step, and three more', async () => {
+    const { expectWithin, node } = await start()
+    for (const count of [1, 5]) {
+      const run = async () => (await node.workflows.start('flow-0', count)).result()
+      await expectWithin(count + 3, async () => run)
+    }
+  })
 
   it('of a signal that wakes a run for one more step stay within their budget', async () => {
     const { expectWithin, node } = await start()

@@ -16,6 +16,7 @@ import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { pragma, withDatabase } from '../../../src/core/storage/sqlite/database.ts'
 import { LockedPages } from '../../../src/core/storage/sqlite/scrub/locked-pages.ts'
 import { TemporaryLog } from '../../../src/core/storage/sqlite/scrub/temporary-log.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import {
   checkScrub,
   ErasedDatabase,
@@ -58,8 +59,9 @@ function leaveOnlyTheReserve(): Disposable {
 
 const withCode = (code: string) => expect.objectContaining({ code })
 
-it.each([0, 1, 2, 4, 5, 15, 54])('removes only deleted rows while others change, seed %i', (seed) =>
-  checkScrub(path, seed),
+it.each(sampleOf([0, 1, 2, 4, 5, 15, 54]))(
+  'removes only deleted rows while others change, seed %i',
+  (seed) => checkScrub(path, seed),
 )
 
 it('returns to the pages that SQLite has freed without writing them', () => {

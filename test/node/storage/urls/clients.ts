@@ -1,15 +1,10 @@
-/**
- * Connects with `psql`, with a node's own code and with that of 0.4.0, and reports what the server
- * saw of each.
- */
+/** Connects with `psql` and with a node's own code, and reports what the server saw of each. */
 import { execFile, execFileSync } from 'node:child_process'
-import { globSync, mkdirSync, realpathSync } from 'node:fs'
+import { globSync, realpathSync } from 'node:fs'
 import { Socket } from 'node:net'
-import { join } from 'node:path'
 import { vi } from 'vitest'
 import { Database } from '../../../../src/core/storage/postgres/database.ts'
 import { asStorageError } from '../../../../src/core/storage/postgres/postgres-error.ts'
-import { checkOutRelease } from '../../../releases/releases.ts'
 import { findProgram } from '../../../support/installed-programs.ts'
 import type { World } from './world.ts'
 
@@ -64,38 +59,16 @@ export function withPsql({ environment, url }: Invocation): Promise<Outcome> {
   )
 }
 
-type Connectable = Pick<Database, 'place' | 'query' | 'close'> & {
-  readonly warnings?: Database['warnings']
-  open(): Promise<unknown>
-}
-
-export function withNode(invocation: Invocation): Promise<Outcome> {
-  const options = { node: 'Ada', connectionsMax: 3, onListening() {} }
-  return withDatabase(invocation, (url) => new Database({ url, ...options }))
-}
-
-/** Returns a function that connects with the code of release 0.4.0, which it puts into `folder`. */
-export async function loadRelease(folder: string): Promise<typeof withNode> {
-  mkdirSync(folder)
-  checkOutRelease('0.4.0', folder)
-  const released = await import(join(folder, 'src/storage/postgres/database.ts'))
-  return (invocation) =>
-    withDatabase(invocation, (url) => new released.Database(url, 'Ada', () => {}))
-}
-
-async function withDatabase(
-  { environment, url }: Invocation,
-  create: (url: string) => Connectable,
-): Promise<Outcome> {
+export async function withNode({ environment, url }: Invocation): Promise<Outcome> {
   for (const name of Object.keys(process.env))
     if (name.startsWith('PG')) vi.stubEnv(name, undefined)
   for (const [name, value] of Object.entries(environment)) vi.stubEnv(name, value)
-  let database: Connectable | undefined
+  let database: Database | undefined
   try {
-    database = create(url)
+    database = new Database({ url, node: 'Ada', connectionsMax: 3, onListening() {} })
     await database.open()
     const [row] = await database.query<{ session: string }>(SESSION, [])
-    return { session: JSON.parse(row?.session ?? ''), warnings: [...(database.warnings ?? [])] }
+    return { session: JSON.parse(row?.session ?? ''), warnings: [...database.warnings] }
   } catch (error) {
     return { error: asStorageError(error, database?.place ?? 'PostgreSQL') as Error }
   } finally {

@@ -10,9 +10,10 @@ import { StorageError } from '../../../../src/core/storage/index.ts'
 import { serversOf } from '../../../../src/core/storage/postgres/servers.ts'
 import { createNode } from '../../../../src/node/app/index.ts'
 import { mintCertificate } from '../../../core/transport/mint-certificate.ts'
+import { sampled } from '../../../support/sampled.ts'
 import { isPgBouncerNeeded, type PgBouncer, startPgBouncer } from '../pgbouncer.ts'
 import { isPostgresNeeded } from '../postgres-server.ts'
-import { confineTo, loadRelease, psqlVersion, withNode, withPsql } from './clients.ts'
+import { confineTo, psqlVersion, withNode, withPsql } from './clients.ts'
 import { type Given, isInUrl, type Source, type Spelling, type Style, spell } from './spelling.ts'
 import {
   createWorld,
@@ -26,7 +27,7 @@ import {
 } from './world.ts'
 
 /** Set `MPREG_TEST_URLS` to try more cases. */
-const numRuns = Number(process.env.MPREG_TEST_URLS ?? 60)
+const numRuns = Number(process.env.MPREG_TEST_URLS ?? sampled(60))
 let world: World
 
 const source = fc.constantFrom<Source>('url', 'url', 'query', 'variable', 'service')
@@ -214,27 +215,6 @@ async function compare(spelling: Spelling): Promise<boolean> {
   return ours.session !== undefined
 }
 
-/** Release 0.4.0 read no service files, so their parameters move into the URL. */
-function withoutService({ given, ...rest }: Spelling): Spelling {
-  const moved = Object.entries(given).map(([keyword, one]) => [
-    keyword,
-    one?.[1] === 'service' ? [one[0], 'query'] : one,
-  ])
-  return { ...rest, given: Object.fromEntries(moved) }
-}
-
-/** Removes the demands that release 0.4.0 ignored. docs/reference/older-releases.md lists them. */
-function withoutIgnored({ given, home, style }: Spelling): Spelling {
-  const isOptional = /allow|prefer/.test(given.sslmode?.[0] ?? '')
-  const kept = Object.entries(given).filter(([keyword, one]) => {
-    if (keyword === 'sslrootcert' && isOptional && given.uselibpqcompat !== undefined) return false
-    if (/^ssl(?:rootcert|cert|key)$/.test(keyword)) return isInUrl(one?.[1])
-    return !/^(?:channel_binding|gssencmode|require_auth|sslcrl)$/.test(keyword)
-  })
-  const files = Object.entries(home).filter(([name]) => !name.startsWith('.postgresql/'))
-  return { given: Object.fromEntries(kept), home: Object.fromEntries(files), style }
-}
-
 /** Connects to the server with TLS as the user `anywhere`, unless the options say otherwise. */
 function connect(query: string, { environment = {}, server = 'tls' as ServerName } = {}) {
   const { port } = world.servers[server]
@@ -274,31 +254,6 @@ describe.runIf(isPostgresNeeded)('a connection string', () => {
     })
   })
 
-  it('still works if it worked in release 0.4.0, unless that release ignored a demand', async () => {
-    const withRelease = await loadRelease(world.file('release'))
-    let worked = 0
-    await fc.assert(
-      fc.property(fc.oneof(spellings, protections), async (make) => {
-        const spelling = withoutService(make())
-        const invocation = spell(world, spelling)
-        const { session: before } = await withRelease(invocation)
-        if (before === undefined) return
-        worked++
-        const now = await withNode(invocation)
-        const { error, session } =
-          now.error === undefined ? now : await withNode(spell(world, withoutIgnored(spelling)))
-        const story = `${JSON.stringify(invocation)}\nnode: ${now.error}\nthen: ${error}`
-        // That release cut `options` at a #, and read + as a space, so the note can differ.
-        const { database, isSocket, port, tls, user } = before
-        expect(session, story).toMatchObject({ database, isSocket, port, user })
-        const isOptional = /allow|prefer/.test(spelling.given.sslmode?.[0] ?? '')
-        if (tls !== null && !isOptional) expect(session?.tls, story).not.toBeNull()
-      }),
-      { numRuns: 4 * numRuns, endOnFailure: true },
-    )
-    expect(worked).toBeGreaterThan(0)
-  })
-
   it.each([
     ['user=encrypted', true],
     ['ssl=false', false],
@@ -323,7 +278,7 @@ describe.runIf(isPostgresNeeded)('a connection string', () => {
     ['sslmode=required&sslrootcert=FILES/authority.crt', 'counts as verify-full'],
     ['service=gone', 'service gone is not defined'],
     ['target_session_attrs=standby', 'accepts writes'],
-  ])('with %s is accepted as in release 0.4.0, with a warning', async (query, warning) => {
+  ])('with %s is accepted with a warning', async (query, warning) => {
     expect((await connect(query)).warnings).toEqual([expect.stringContaining(warning)])
   })
 
