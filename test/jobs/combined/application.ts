@@ -1,10 +1,15 @@
 /** The workflows that all seeds share. Their steps write what they do into each seed's history. */
 import type { Env } from '../../../src/core/base/index.ts'
-import type { EventRunContext, TriggerOptions, WorkflowOptions } from '../../../src/index.ts'
+import {
+  type EventRunContext,
+  NonRetryableError,
+  type TriggerOptions,
+  type WorkflowOptions,
+} from '../../../src/index.ts'
 import { pause } from '../workflows/generated/worlds.ts'
 import { describeRun, type History, type Task } from './history.ts'
 import type { Item } from './script.ts'
-import type { Host, Product } from './set-ups.ts'
+import type { Host } from './set-ups.ts'
 
 const LIMIT = { name: 'provider', concurrency: 3 }
 /** The runs of a key then do their steps in the order in which they were started. */
@@ -17,14 +22,12 @@ export class Application {
   /** The ids of the exports that wait for the operator. */
   readonly stuck = new Set<string>()
   readonly #env: Env
-  readonly #product: Product
   readonly #histories: ReadonlyMap<number, History>
   /** A step may be repeated with its idempotency key, which makes no second effect. */
   readonly #done = new Set<string>()
 
-  constructor(env: Env, product: Product, histories: readonly History[]) {
+  constructor(env: Env, histories: readonly History[]) {
     this.#env = env
-    this.#product = product
     this.#histories = new Map(histories.map((one) => [one.seed, one]))
   }
 
@@ -70,15 +73,13 @@ export class Application {
   }
 
   defineOrder(host: Host, name: 'order' | 'shipment', more?: Pick<WorkflowOptions, 'queue'>) {
-    // Release 0.7.0 has no `match`, and its manual translates that option into `key`.
-    const byUser = this.#product.defaults === '0.7' ? { key: 'user' } : { match: 'user' }
     const triggers: TriggerOptions = {
       on: { event: 'order.placed', key: 'key' },
-      receives: ['order.noted', 'order.closed', { event: 'user.moved', ...byUser }],
-      cancelOn: ['order.paid', { event: 'user.deleted', ...byUser }],
+      receives: ['order.noted', 'order.closed', { event: 'user.moved', match: 'user' }],
+      cancelOn: ['order.paid', { event: 'user.deleted', match: 'user' }],
     }
     const work = (run: EventRunContext, item: Item) => this.#order(name, run, item)
-    return host.workflow<Item, false>(name, work, { onError() {}, ...triggers, ...more })
+    return host.workflow<Item>(name, work, { onError() {}, ...triggers, ...more })
   }
 
   async #order(workflow: string, run: EventRunContext, first: Item): Promise<void> {
@@ -150,7 +151,7 @@ export class Application {
     if (this.#done.has(idempotencyKey)) return
     if (tasks.some((task) => this.#fails(task))) {
       for (const task of tasks) this.#note(task, `fails on #${task.item.n}`).failures.push(task)
-      throw new this.#product.index.NonRetryableError('the provider is down')
+      throw new NonRetryableError('the provider is down')
     }
     this.#done.add(idempotencyKey)
     for (const task of tasks) {
@@ -177,7 +178,7 @@ function define<Input>(
   work: (run: EventRunContext, input: Input) => unknown,
   options: Pick<WorkflowOptions, 'queue'> & TriggerOptions = {},
 ): Promise<void> {
-  return host.workflow<Input, false>(name, work, { onError() {}, ...options }).ready
+  return host.workflow<Input>(name, work, { onError() {}, ...options }).ready
 }
 
 export function taskOf(

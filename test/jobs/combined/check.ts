@@ -8,7 +8,7 @@ import { History } from './history.ts'
 import { Operator } from './operator.ts'
 import { Player, type Stage } from './player.ts'
 import { judgeEffects, judgeMissing, owed, RULES } from './rules.ts'
-import { type Product, type SetUp, TODAY } from './set-ups.ts'
+import type { SetUp } from './set-ups.ts'
 
 export const SEEDS_PER_GROUP = 25
 
@@ -30,11 +30,7 @@ export async function checkGroup(setUp: SetUp, group: number): Promise<void> {
 }
 
 /** Group 1 has the seeds from 1 on. Odd groups are encrypted, and four of nine have a neighbour. */
-export async function playGroup(
-  setUp: SetUp,
-  group: number,
-  product: Product = TODAY,
-): Promise<History[]> {
+async function playGroup(setUp: SetUp, group: number): Promise<History[]> {
   const nowMs = (): number => site.env.clock.monotonic()
   const histories = Array.from(
     { length: SEEDS_PER_GROUP },
@@ -43,9 +39,9 @@ export async function playGroup(
   const isLost = (id: string): boolean =>
     histories.some(({ unreadable }) => unreadable.has(id)) && !application.isRepaired
   const encryption = group % 2 === 1 ? keysOf(isLost) : undefined
-  const options = { product, group, encryption }
+  const options = { group, encryption }
   const site = await setUp(options)
-  const application = new Application(site.env, product, histories)
+  const application = new Application(site.env, histories)
   const fleet = new Fleet(site, application, histories)
   const operator = new Operator(fleet, application, histories)
   const stage = { ...options, application, env: site.env, fleet, operator }

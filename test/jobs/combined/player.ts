@@ -1,5 +1,6 @@
 /** Makes the requests of one seed, one after another, and records what was confirmed. */
 import type { Env } from '../../../src/core/base/index.ts'
+import { isEncryptionError } from '../../../src/index.ts'
 import { pause } from '../workflows/generated/worlds.ts'
 import { type Application, taskOf } from './application.ts'
 import { type Fleet, unlessUnknown } from './fleet.ts'
@@ -72,13 +73,13 @@ export class Player {
   }
 
   async #request(items: readonly [Item, ...Item[]]): Promise<void> {
-    const { fleet, product } = this.#stage
+    const { fleet } = this.#stage
     const history = this.#history
     const [first] = items
     const followsRename = fleet.version > 0
     const target = first.name === 'signal' ? this.#orderOf(first) : undefined
     const lacksKey = (error: unknown) =>
-      history.unreadable.has(first.tags.tenant) && product.index.isEncryptionError(error)
+      history.unreadable.has(first.tags.tenant) && isEncryptionError(error)
     for (const item of items) history.note(describeItem(item))
     const isConfirmed = await fleet
       .ask((host) => this.#call(host, items, target), lacksKey)

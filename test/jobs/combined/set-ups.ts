@@ -1,27 +1,18 @@
-/** The places where the application runs, with today's sources or the package of a release. */
+/** The places where the application runs. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createRealEnv, type Env, silentLog } from '../../../src/core/base/index.ts'
-import * as index from '../../../src/index.ts'
-import * as postgres from '../../../src/postgres.ts'
-import * as testing from '../../../src/testing.ts'
+import { createNode, type EncryptionOptions, type SettingsInput } from '../../../src/index.ts'
+import { connect, type UntypedDatabaseWorker } from '../../../src/postgres.ts'
+import { createTestFabric } from '../../../src/testing.ts'
 import { createPostgresServer, isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-
-export interface Product {
-  readonly defaults: '0.7' | '0.8'
-  readonly index: typeof index
-  readonly postgres: typeof postgres
-  readonly testing: typeof testing
-}
 
 const LOG = process.env.COMBINED_LOG !== undefined
 
-export const TODAY: Product = { defaults: '0.8', index, postgres, testing }
-
 /** What nodes and workers have in common. */
 export type Host = Pick<
-  postgres.UntypedDatabaseWorker,
+  UntypedDatabaseWorker,
   | 'consume'
   | 'declareQueue'
   | 'erase'
@@ -52,29 +43,27 @@ export interface Site {
 }
 
 export interface SiteOptions {
-  readonly product: Product
   readonly group: number
-  readonly encryption: index.EncryptionOptions | undefined
+  readonly encryption: EncryptionOptions | undefined
 }
 
 export type SetUp = (options: SiteOptions) => Promise<Site>
 
 /** Of five groups in virtual time, one has two nodes, and one has no storage. */
-export const inMemory: SetUp = async ({ encryption, group, product }) => {
+export const inMemory: SetUp = async ({ encryption, group }) => {
   const [processes, isDurable] = [group % 5 === 2 ? 2 : 1, group % 5 !== 4]
   const storage = isDurable && { persistenceConfig: { mode: 'memory' as const } }
-  const fabric = await product.testing.createTestFabric({
+  const fabric = await createTestFabric({
     // The last host lends its clock to the test.
     nodes: processes + 1,
     seed: group,
     start: false,
     encryption,
-    // In release 0.7.0, only a monitored fabric has disks.
-    ...(product.testing === testing ? { disks: true } : { monitored: true }),
+    disks: true,
     log: (line) => LOG && console.log(line),
     settings: (at) => ({
       monitoringEnabled: false,
-      ...(at === processes ? { peers: [] } : { defaults: product.defaults, ...storage }),
+      ...(at === processes ? { peers: [] } : storage),
     }),
   })
   await fabric.start(processes)
@@ -103,10 +92,9 @@ const onSqlite: SetUp = async (options) => {
 const onPostgres: SetUp = (options) =>
   withDatabase((databaseUrl) => nodesOf(options, { databaseUrl }))
 
-const onWorkers: SetUp = ({ encryption, product }) =>
+const onWorkers: SetUp = ({ encryption }) =>
   withDatabase((databaseUrl) => async (_, deploy) => {
-    const { defaults } = product
-    const host = await product.postgres.connect({ databaseUrl, defaults, encryption })
+    const host = await connect({ databaseUrl, encryption })
     await deploy(host)
     const working = host.work()
     return { host, stop: async () => void (await Promise.all([host.close(), working])) }
@@ -117,10 +105,7 @@ export const REAL_SET_UPS: readonly (readonly [string, SetUp])[] = Object.entrie
   ...(isPostgresNeeded && { PostgreSQL: onPostgres, workers: onWorkers }),
 })
 
-function nodesOf(
-  { encryption, product }: SiteOptions,
-  storage: index.SettingsInput,
-): Site['start'] {
+function nodesOf({ encryption }: SiteOptions, storage: SettingsInput): Site['start'] {
   const quiet = {
     host: '127.0.0.1',
     port: 0,
@@ -128,8 +113,8 @@ function nodesOf(
     logLevel: LOG ? 'WARNING' : 'CRITICAL',
   } as const
   return async (at, deploy) => {
-    const settings = { ...quiet, ...storage, name: `n${at}`, defaults: product.defaults }
-    const node = await product.index.createNode(settings, { encryption })
+    const settings = { ...quiet, ...storage, name: `n${at}` }
+    const node = await createNode(settings, { encryption })
     await node.start()
     const host = node as unknown as Host
     await deploy(host)

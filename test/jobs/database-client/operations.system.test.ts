@@ -20,6 +20,7 @@ import {
 import { isPgBouncerNeeded, startPgBouncer } from '../../node/storage/pgbouncer.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { collect } from '../../support/collect.ts'
+import { sampled } from '../../support/sampled.ts'
 import { clientOf, inTransaction, newName, poolOf, startNode, useDatabase } from './database.ts'
 
 describe.runIf(isPostgresNeeded)('the database client', () => {
@@ -56,7 +57,7 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
 
   describe.each(Object.entries(WAYS))('with %s', (_, open) => {
     it('starts, follows, signals and cancels runs', async () => {
-      const [client, name] = [await open(), await waitingWorkflow({ cancellation: 'unwind' })]
+      const [client, name] = [await open(), await waitingWorkflow()]
       const run = await client.workflows.start(name, { n: 1 }, { id: 'a' })
       expect([run.isNew, (await client.workflows.start(name, 2, { id: 'a' })).isNew]).toEqual([
         true,
@@ -151,7 +152,7 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
       }
       expect(await trial(client)).toEqual(await trial(database.node))
     })
-    await fc.assert(property, { numRuns: 40 })
+    await fc.assert(property, { numRuns: sampled(40) })
   })
 
   it('keeps the order and the size limit in a burst, and follows a change of the options', async () => {
@@ -334,9 +335,9 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
   it.each(['a node', 'its client', 'the database client'])(
     'says that a workflow does not exist, whatever %s asks of it',
     async (who) => {
-      const node = await startNode(database.url, { defaults: '0.6' })
+      const node = await startNode(database.url)
       onTestFinished(() => node.stop())
-      await using remote = await connectToNode({ url: node.url, defaults: '0.6' })
+      await using remote = await connectToNode({ url: node.url })
       const own = await clientOf(database.url)
       const { workflows } = who === 'a node' ? node : who === 'its client' ? remote : own
       const run = workflows.get('absent', 'a')

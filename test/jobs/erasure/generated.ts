@@ -11,14 +11,14 @@ import { FaultyClient } from '../workflows/generated/faulty-client.ts'
 import { featuresOf } from '../workflows/generated/features.ts'
 import { Fleet } from '../workflows/generated/fleet.ts'
 import { Observations } from '../workflows/generated/observations.ts'
-import { workflowOf } from '../workflows/generated/workers.ts'
+import { WORKFLOW } from '../workflows/generated/workers.ts'
 import { type OpenWorld, pause, type World } from '../workflows/generated/worlds.ts'
 
 /** Every frozen worker has woken by then, and every delayed request has arrived. */
 const AFTERMATH_MS = 12_000
 
 export async function checkErasures(open: OpenWorld, seed: number): Promise<void> {
-  const given = generateCase(seed, 20, { isReleased: false, features: featuresOf(seed) })
+  const given = generateCase(seed, 20, { features: featuresOf(seed) })
   const random = createSeededRandom(seed, () => 0)
   const late = [0, 1].map(
     (index): Fault => ({
@@ -53,8 +53,8 @@ export async function checkErasures(open: OpenWorld, seed: number): Promise<void
     }
   }
 
-  async function play({ events, key, number, part, unwinds }: Program, faultsEnd: Promise<void>) {
-    const [workflow, id] = [workflowOf(unwinds), `run-${number}`]
+  async function play({ events, key, number, part }: Program, faultsEnd: Promise<void>) {
+    const [workflow, id] = [WORKFLOW, `run-${number}`]
     const tags = number % 2 ? { customer: id } : undefined
     const input = JSON.stringify({ part, key, path: `${number}` })
     const run = await persist(() =>

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { RECOMMENDED, setUp } from '../workflows/sim-world.ts'
+import { setUp } from '../workflows/sim-world.ts'
 
 async function monitored() {
-  const { fabric, node } = await setUp(RECOMMENDED, 1, true)
+  const { fabric, node } = await setUp({}, 1, true)
   const send = (name: string, data: unknown = {}) => fabric.settle(node.events.send(name, data))
   async function problems() {
     await fabric.advance(90_000)

@@ -11,7 +11,7 @@ import { simulated } from '../workflows/generated/worlds.ts'
 it.for(seeds(sampled(6)))(
   'programs end as without a hook, which sees each attempt and only their errors: seed %i',
   async (seed) => {
-    const given = generateCase(seed, CASE_SIZE, { isReleased: false, features: featuresOf(seed) })
+    const given = generateCase(seed, CASE_SIZE, { features: featuresOf(seed) })
     const violations = await runCase(simulated, { ...given, hasHooks: true })
     expect(violations.map(({ message }) => message)).toEqual([])
   },

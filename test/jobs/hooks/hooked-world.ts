@@ -36,6 +36,6 @@ export function record(worker: Parameters<typeof aroundWork>[0]) {
 }
 
 export async function hookedWorld() {
-  const world = await setUp({ defaults: '0.8' })
+  const world = await setUp()
   return { ...world, ...record(world.node) }
 }

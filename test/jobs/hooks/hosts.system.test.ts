@@ -50,7 +50,7 @@ describe.runIf(isPostgresNeeded)('a hook', () => {
   const database = useDatabase()
 
   async function newNode() {
-    const node = await startNode(database.url, { clusterId: newName(), defaults: '0.8' })
+    const node = await startNode(database.url, { clusterId: newName() })
     onTestFinished(() => node.stop())
     return node
   }
@@ -141,7 +141,7 @@ describe.runIf(isPostgresNeeded)('a hook', () => {
   )(
     'knows the last attempt of a job that was told to wait, in %s with %s',
     async ([storage, option]) => {
-      const settings = { port: 0, defaults: '0.8' } as const
+      const settings = { port: 0 } as const
       const node = await startNode('', {
         ...settings,
         clusterId: newName(),
@@ -150,7 +150,7 @@ describe.runIf(isPostgresNeeded)('a hook', () => {
       onTestFinished(() => node.stop())
       const limit = option === 'maxRetries' ? { maxRetries: 1 } : { deadLetterMaxReceives: 2 }
       await node.declareQueue('mails', { ...limit, retryBackoffSeconds: 0 })
-      await using client = await connect({ url: node.url, defaults: '0.8' })
+      await using client = await connect({ url: node.url })
       const { lines, works } = record(client)
       client.consume(
         'mails',

@@ -49,7 +49,7 @@ describe('a hook around runs and steps', () => {
       (run) => run.job('mail', 'mails', null),
     ],
   ])('can report each failure once: %s', async ([, kinds, define]) => {
-    const { fabric, node, start } = await setUp({ defaults: '0.8' })
+    const { fabric, node, start } = await setUp()
     const reported: string[] = []
     aroundWork(node, (work, next) =>
       next().catch(() => work.isLastAttempt && !work.isErrorOfStep && reported.push(work.kind)),
@@ -196,8 +196,7 @@ describe('a hook around runs and steps', () => {
 
   it('gives the tenant to scheduled, triggered and child runs, and to resumable steps', async () => {
     const encryption = { current: 'key', keys: { key: 'ab'.repeat(32) } }
-    const settings = { defaults: '0.8' } as const
-    await using fabric = await createTestFabric({ nodes: 1, seed: 1, settings, encryption })
+    await using fabric = await createTestFabric({ nodes: 1, seed: 1, encryption })
     const node = fabric.node(0)
     const { errors, tenant } = record(node)
     const seen: string[] = []

@@ -9,12 +9,3 @@ it.each([1, 3].slice(0, sampled(2)))(
     expect((await checkStreams(simulated, seed, seed + 1)).rewinds).toBeGreaterThan(0)
   },
 )
-
-it('does so with checked offsets too', async () => {
-  const { rewinds } = await checkStreams(
-    (seed) => simulated(seed, false, { defaults: '0.7' }),
-    1,
-    2,
-  )
-  expect(rewinds).toBeGreaterThan(0)
-})

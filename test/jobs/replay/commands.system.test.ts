@@ -30,7 +30,7 @@ const ORDER = `async (run) => {
   await run.step('hold', () => effect('held'))
   return run.waitFor('approval')
 }`
-const START = `const node = await createNode({ defaults: '0.6', databaseUrl: process.env.DATABASE_URL })
+const START = `const node = await createNode({ databaseUrl: process.env.DATABASE_URL })
 node.workflow('order', order)
 node.consume('mails', effect)
 await node.start()
@@ -50,8 +50,7 @@ const mpreg = (words: string[], env: Record<string, string> = {}) =>
 
 async function openOrders(node: Node, ids: string[]): Promise<void> {
   const order = new Function('effect', `return ${ORDER}`)((value: unknown) => value)
-  const options = { cancellation: 'unwind' } as const
-  await using worker = node.workflow('order', order as (run: WorkflowRun) => unknown, options)
+  await using worker = node.workflow('order', order as (run: WorkflowRun) => unknown)
   await worker.ready
   for (const id of ids) await suspended(await node.workflows.start('order', { id }, { id }))
 }

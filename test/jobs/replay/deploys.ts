@@ -37,13 +37,13 @@ export async function deployEdit(seed: number): Promise<Deployed | undefined> {
   using fabric = await createTestFabric({ nodes: 1, seed, settings })
   const deploy = new Deploy(fabric, random, part)
   const outcome = await deploy.play(edit)
-  const description = `seed ${seed}, ${deploy.cancellation}, ${JSON.stringify(edit)}: ${printProgram(part)}`
+  const description = `seed ${seed}, ${JSON.stringify(edit)}: ${printProgram(part)}`
   return { ...outcome, edit, description }
 }
 
 /** Joins two generated programs with a wait, so that most runs are open at the deploy. */
 function lastingProgram(random: Random): Part {
-  const writer = new PartWriter(random, { isReleased: false, features: [] })
+  const writer = new PartWriter(random, { features: [] })
   const [first, last] = [0, 1].map(() => writer.any({ path: '0', key: undefined })) as [Part, Part]
   const caught: Part = { kind: 'catch', name: 'c', parts: [first, { kind: 'nothing', name: 'n' }] }
   const middle = pick<Part>(random, [
@@ -63,7 +63,7 @@ class Deploy {
   readonly #node: Node
   readonly #random: Random
   readonly #part: Part
-  readonly cancellation: 'stop' | 'unwind'
+  readonly #fairShare: boolean
   /** The work that has succeeded on the old code, by its run and its original name. */
   readonly #effects = new Set<string>()
   readonly #repeated = new Set<string>()
@@ -80,7 +80,7 @@ class Deploy {
     this.#node = fabric.node(0)
     this.#random = random
     this.#part = part
-    this.cancellation = pick(random, ['stop', 'unwind', 'unwind'])
+    this.#fairShare = pick(random, [false, true, true])
   }
 
   async play(edit: Edit): Promise<Pick<Deployed, 'check' | 'harms' | 'novelties'>> {
@@ -132,8 +132,8 @@ class Deploy {
       const library = { self: WORKFLOW, release: 1, generation: 0, next: '', started }
       return compile(part)(edited(run, edit, workFor), { ...library, work: (work) => work })
     }
-    const { cancellation } = this
-    return node.workflow(WORKFLOW, define, { cancellation, concurrency: 100, onError() {} })
+    const queue = { fairShare: this.#fairShare }
+    return node.workflow(WORKFLOW, define, { concurrency: 100, queue, onError() {} })
   }
 
   async #work(

@@ -1,17 +1,20 @@
 /** A sample of generated programs. generated.long.test.ts has many more. */
 import { expect, it } from 'vitest'
+import { sampled, sampleOf } from '../../support/sampled.ts'
 import { deployEdit } from './deploys.ts'
 import { replayPrefixes } from './prefixes.ts'
 import { checkEdits } from './sweeps.ts'
 
 it('a replay of each prefix of a history finds no difference, and runs no step', async () => {
-  for (const seed of [1, 4, 20]) expect((await replayPrefixes(seed)).prefixes).toBeGreaterThan(50)
+  for (const seed of sampleOf([1, 4, 20]))
+    expect((await replayPrefixes(seed)).prefixes).toBeGreaterThan(50)
 })
 
 it('the check finds the edits that harm an open run, and none of the safe ones', async () => {
-  const { harmful, safe } = await checkEdits(1, 60)
-  expect(harmful).toBeGreaterThan(2)
-  expect(safe).toBeGreaterThan(10)
+  const count = sampled(60)
+  const { harmful, safe } = await checkEdits(1, count)
+  expect(harmful).toBeGreaterThan(count / 30)
+  expect(safe).toBeGreaterThan(count / 6)
   // These have an inserted step that loses a race, and an error that passes a stored cleanup.
   for (const seed of [187, 773, 2691]) await checkEdits(seed, 1)
 })

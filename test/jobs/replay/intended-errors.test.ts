@@ -13,7 +13,7 @@ type Story = [amount: number, ...events: (string | number)[]]
 
 /** Checks the new code, deploys it, and returns what has become of the run with the id `open`. */
 async function deploy(old: Code, next: Code, stories: Record<string, Story>) {
-  using fabric = await createTestFabric({ nodes: 1, seed: 1, settings: { defaults: '0.6' } })
+  using fabric = await createTestFabric({ nodes: 1, seed: 1 })
   const node = fabric.node(0) as unknown as Node
   const worker = node.workflow('order', old, { onError() {} })
   for (const [id, [amount, ...events]] of Object.entries(stories)) {
@@ -23,7 +23,7 @@ async function deploy(old: Code, next: Code, stories: Record<string, Story>) {
       else await fabric.settle(run.signal(event, true))
   }
   const code = new WorkflowCode()
-  ;(code.createNode({ defaults: '0.6' }) as Node).workflow('order', next)
+  ;(code.createNode({}) as Node).workflow('order', next)
   const check = await checkDeploy(node, code, { workflows: ['order'], finished: 50 })
   await fabric.settle(worker.stop())
   node.workflow('order', next, { onError() {} })

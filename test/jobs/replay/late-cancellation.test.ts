@@ -14,21 +14,15 @@ const define = (node: Pick<Node, 'workflow'>, afterLastStep?: () => unknown) =>
     }
   })
 
-it.each([
-  ['0.6', 'completed'],
-  ['0.7', 'cancelled'],
-] as const)(
-  'finds no difference in a run that defaults %s have left %s',
-  async (defaults, state) => {
-    using fabric = await createTestFabric({ nodes: 1, seed: 1, settings: { defaults } })
-    const node = fabric.node(0)
-    const run = node.workflows.get('order', 'a')
-    define(node, () => run.cancel())
-    await fabric.settle(node.workflows.start('order', null, { id: 'a' }))
-    await fabric.advance(5_000)
-    expect(await fabric.settle(run.status())).toMatchObject({ state })
-    const exported = await exportRun(node, 'order', 'a')
-    const { differences } = await replay(exported, (other) => define(other), { defaults: '0.7' })
-    expect(differences).toEqual([])
-  },
-)
+it('finds no difference in a run that a late cancellation has ended', async () => {
+  using fabric = await createTestFabric({ nodes: 1, seed: 1 })
+  const node = fabric.node(0)
+  const run = node.workflows.get('order', 'a')
+  define(node, () => run.cancel())
+  await fabric.settle(node.workflows.start('order', null, { id: 'a' }))
+  await fabric.advance(5_000)
+  expect(await fabric.settle(run.status())).toMatchObject({ state: 'cancelled' })
+  const exported = await exportRun(node, 'order', 'a')
+  const { differences } = await replay(exported, (other) => define(other))
+  expect(differences).toEqual([])
+})

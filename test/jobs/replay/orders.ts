@@ -28,7 +28,7 @@ export const order = (run: WorkflowRun, _input?: never) => quote(run).then(() =>
 
 /** Starts a run with the id `open`, and one for each of the given endings, under its name. */
 export async function ordersOn(code: Code, endings: ('completed' | 'cancelled')[] = []) {
-  const fabric = await createTestFabric({ nodes: 1, seed: 1, settings: { defaults: '0.6' } })
+  const fabric = await createTestFabric({ nodes: 1, seed: 1 })
   onTestFinished(() => fabric.close())
   const node = fabric.node(0) as unknown as Node
   const worker = node.workflow('order', code, { onError() {} })
@@ -48,7 +48,7 @@ export async function ordersOn(code: Code, endings: ('completed' | 'cancelled')[
     },
     check(next: Code) {
       const code = new WorkflowCode()
-      ;(code.createNode({ defaults: '0.6' }) as Node).workflow('order', next)
+      ;(code.createNode({}) as Node).workflow('order', next)
       return checkDeploy(node, code, { workflows: ['order'], finished: 50 })
     },
   }

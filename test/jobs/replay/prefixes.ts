@@ -8,7 +8,7 @@ import { FEATURES, featuresOf } from '../workflows/generated/features.ts'
 import { Observations } from '../workflows/generated/observations.ts'
 import { compile, type Input, printProgram } from '../workflows/generated/source.ts'
 import { runCase } from '../workflows/generated/trial.ts'
-import { observed, workflowOf } from '../workflows/generated/workers.ts'
+import { observed, WORKFLOW } from '../workflows/generated/workers.ts'
 import { type OpenWorld, pause, simulated, type World } from '../workflows/generated/worlds.ts'
 
 /** After these deploys, the code no longer has the path that some of the runs have taken. */
@@ -50,7 +50,7 @@ async function historiesOf(seed: number): Promise<RunExport[]> {
     return { ...world, settle }
   }
   const features = featuresOf(seed, WITH_ALL_PATHS)
-  const given = generateCase(seed, CASE_SIZE, { isReleased: false, features })
+  const given = generateCase(seed, CASE_SIZE, { features })
   const [violation] = await runCase(exporting, given)
   if (violation) throw violation
   // A run that has completed without a step has kept nothing, not even its input.
@@ -59,21 +59,16 @@ async function historiesOf(seed: number): Promise<RunExport[]> {
 
 async function exportAll(node: Node, env: World['env']): Promise<RunExport[]> {
   const runs: RunExport[] = []
-  for (const workflow of [true, false].map(workflowOf)) {
-    for (const id of await idsOf(node, env, workflow))
-      runs.push(await exportRun(node, workflow, id))
-  }
+  for (const id of await idsOf(node, env)) runs.push(await exportRun(node, WORKFLOW, id))
   return runs
 }
 
-async function idsOf(node: Node, env: World['env'], workflow: string): Promise<string[]> {
+async function idsOf(node: Node, env: World['env']): Promise<string[]> {
   for (let tries = 1; ; tries++) {
     try {
-      const { jobs } = await node.jobs.list(`workflow.${workflow}`, { limit: 500 })
+      const { jobs } = await node.jobs.list(`workflow.${WORKFLOW}`, { limit: 500 })
       return jobs.map(({ job_id }) => job_id)
     } catch (error) {
-      // A case may have no program for one of the two workflows.
-      if (/QueueNotFoundError/.test(String(error))) return []
       // The queue's node may have restarted just before the case ended.
       if (tries === 60) throw error
       await pause(env, 1_000)
@@ -102,18 +97,15 @@ function prefixOf(run: RunExport, length: number): RunExport {
 }
 
 function defineGenerated(node: Node, onStep: () => void): void {
-  for (const unwinds of [true, false]) {
-    const self = workflowOf(unwinds)
-    const define = (run: RunContext, text: string) => {
-      const input = JSON.parse(text) as Input
-      const { generation = 0, part } = input
-      const next = JSON.stringify({ ...input, generation: generation + 1 })
-      const started = (promise: unknown) => promise
-      return compile(part)(
-        observed(run, { observations: new Observations(), generation, now: () => 0 }),
-        { self, release: 2, generation, next, work: () => onStep, started },
-      )
-    }
-    node.workflow(self, define, { cancellation: unwinds ? 'unwind' : 'stop' })
+  const define = (run: RunContext, text: string) => {
+    const input = JSON.parse(text) as Input
+    const { generation = 0, part } = input
+    const next = JSON.stringify({ ...input, generation: generation + 1 })
+    const started = (promise: unknown) => promise
+    return compile(part)(
+      observed(run, { observations: new Observations(), generation, now: () => 0 }),
+      { self: WORKFLOW, release: 2, generation, next, work: () => onStep, started },
+    )
   }
+  node.workflow(WORKFLOW, define)
 }

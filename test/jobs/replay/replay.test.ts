@@ -88,7 +88,6 @@ describe('a replay of the same code', () => {
       nodes: 1,
       seed: 1,
       contract,
-      settings: { defaults: '0.6' },
     })
     const node = fabric.node(0) as unknown as Node
     const setup = (on: Node) =>

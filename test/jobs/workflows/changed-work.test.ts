@@ -1,6 +1,7 @@
 /** Tests the changes that show in the work of a step, and not in the names of the steps. */
 import { describe, expect, it } from 'vitest'
 import type { WorkflowRun } from '../../../src/index.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { deployment, type Version } from './deployment.ts'
 
 type Release = 'old' | 'patched' | 'cleaned'
@@ -64,7 +65,7 @@ describe.each(Object.entries(CHARGES))('paths that differ only in %s', (_, charg
   }
 
   const all = [...sequences('old', 'patched'), ...sequences('patched', 'cleaned').slice(1)]
-  it.each(all)('match, or else warn, after %s, %s and %s', async (...releases) => {
+  it.each(sampleOf(all))('match, or else warn, after %s, %s and %s', async (...releases) => {
     const { effects, warnings } = await outcomeOf(releases)
     const [charged, refunded] = effects.map((name) => name.split('-')[1])
     expect(effects).toHaveLength(2)

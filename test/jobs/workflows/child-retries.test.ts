@@ -1,7 +1,7 @@
 /** Tests what the retry of a run does with a child that has failed. */
 import { describe, expect, it, vi } from 'vitest'
 import type { WorkflowRun } from '../../../src/index.ts'
-import { JobNotRetryableError } from '../../../src/jobs/server/front/jobs/job-errors.ts'
+import { JobNotYetRetryableError } from '../../../src/jobs/server/front/jobs/job-errors.ts'
 import { setUp } from './sim-world.ts'
 
 const OPTIONS = { steps: { retries: 0 }, onError() {} } as const
@@ -47,12 +47,12 @@ describe('the retry of a parent', () => {
   it('waits for a child that cannot be retried for a moment, and starts no second one', async () => {
     const { node, ran, retry } = await failedParent({})
     let asked = 0
-    // The first request is for the parent. The text is that of release 0.4.0.
+    // The first request is for the parent.
     node.use({
       before({ fun }) {
         if (fun !== 'queue_job_retry' || ++asked !== 2) return
         const why = 'its queue is being merged; ask again in a moment'
-        throw new JobNotRetryableError('workflow.order', 'o-1', why)
+        throw new JobNotYetRetryableError('workflow.order', 'o-1', why)
       },
     })
     expect(await retry()).toBe('shipped')

@@ -1,7 +1,7 @@
 /** What the write that completes a run decides, for every kind of storage. */
 import { expect, it } from 'vitest'
 import type { RunContext } from '../../../src/index.ts'
-import { define, sender, useDefaults } from './flows.ts'
+import { define, sender } from './flows.ts'
 
 const TIMED_OUT = { name: 'JobCancelledError', details: { timedOut: true } }
 const TIMEOUT_MS = 1_000
@@ -12,7 +12,7 @@ function blockPastDeadline(): void {
 }
 
 /** Defines a workflow that calls `last` once, between its last step and its return. */
-async function booking(last: (run: RunContext) => unknown, options = {}) {
+async function booking(last: (run: RunContext) => unknown) {
   const done: string[] = []
   let isFirst = true
   const flow = await define(async (run) => {
@@ -25,30 +25,26 @@ async function booking(last: (run: RunContext) => unknown, options = {}) {
       await run.step('undo', () => void done.push('undo'))
       throw error
     }
-  }, options)
+  })
   return { ...flow, done }
 }
 
 export function completionPromises(): void {
-  it.each([
-    ['0.7', 'cancelled', ['book', 'undo']],
-    ['0.6', 'completed', ['book']],
-  ] as const)(
-    'with defaults %s leaves a run %s after a late cancel',
-    async (defaults, state, steps) => {
-      await useDefaults(defaults)
-      const answers: boolean[] = []
-      const flow = await booking(async ({ id }) => {
-        answers.push(await sender.workflows.get(flow.name, id).cancel())
-      })
-      const run = await flow.start()
-      await run.result().catch(() => {})
-      expect([answers, (await run.status()).state, flow.done]).toEqual([[true], state, steps])
-    },
-  )
+  it('is refused after a late cancel, so that the run cleans up', async () => {
+    const answers: boolean[] = []
+    const flow = await booking(async ({ id }) => {
+      answers.push(await sender.workflows.get(flow.name, id).cancel())
+    })
+    const run = await flow.start()
+    await run.result().catch(() => {})
+    expect([answers, (await run.status()).state, flow.done]).toEqual([
+      [true],
+      'cancelled',
+      ['book', 'undo'],
+    ])
+  })
 
   it('agrees with the answer of a cancel that races it', async () => {
-    await useDefaults('0.7')
     const cancels = new Map<string, Promise<boolean>>()
     const { name, start } = await define(async (run, turns: number) => {
       await run.step('work', () => {})
@@ -63,22 +59,18 @@ export function completionPromises(): void {
     }
   })
 
-  it.each(['unwind', 'stop'])('is refused after the deadline, with %s', async (cancellation) => {
-    await useDefaults('0.7')
-    const { done, name } = await booking(blockPastDeadline, { cancellation })
+  it('is refused after the deadline', async () => {
+    const { done, name } = await booking(blockPastDeadline)
     const run = await sender.workflows.start(name, null, { timeoutMs: TIMEOUT_MS })
     await expect(run.result()).rejects.toMatchObject(TIMED_OUT)
-    if (done.includes('book')) expect(done.includes('undo')).toBe(cancellation === 'unwind')
+    if (done.includes('book')) expect(done).toContain('undo')
   })
 
-  it.each(['unwind', 'stop'] as const)('follows no late step, with %s', async (cancellation) => {
+  it('follows no late step', async () => {
     const begunMs: number[] = []
-    const { name } = await define(
-      async (run) => {
-        for (let n = 0; ; n++) await run.step(`${n}`, () => void begunMs.push(Date.now()))
-      },
-      { cancellation },
-    )
+    const { name } = await define(async (run) => {
+      for (let n = 0; ; n++) await run.step(`${n}`, () => void begunMs.push(Date.now()))
+    })
     const run = await sender.workflows.start(name, null, { timeoutMs: 150 })
     const deadlineMs = Date.now() + 150
     await expect(run.result()).rejects.toMatchObject(TIMED_OUT)

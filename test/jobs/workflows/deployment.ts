@@ -11,10 +11,7 @@ export type Effect = (name: string) => Promise<unknown>
 export type Version = (run: WorkflowRun, effect: Effect, input: unknown) => unknown
 
 /** Node 0 has the queue, and the workers run on node 1. A step in `hanging` hangs once. */
-export async function deployment(
-  options: WorkflowOptions = { cancellation: 'unwind' },
-  settings: SettingsInput = {},
-) {
+export async function deployment(options: WorkflowOptions = {}, settings: SettingsInput = {}) {
   const world = await setUp((index) => ({ enableDefaultQueue: index === 0, ...settings }), 2, true)
   const { fabric } = world
   await fabric.settle(world.node.declareQueue('workflow.order'))

@@ -212,7 +212,7 @@ describe('the types', () => {
     gaps: [undefined, 1],
   })
 
-  it("of a step's result are those that arrive, with exactTypes", async () => {
+  it("of a step's result are those that arrive", async () => {
     const { fabric, node, start, warnings } = await setUp()
     node.workflow(
       'plain',
@@ -235,13 +235,6 @@ describe('the types', () => {
       gaps: [null, 1],
     })
     expect(warnings()).toEqual([])
-    node.workflow(
-      'released',
-      async (run) =>
-        void expectTypeOf(await run.step('read', () => new Date())).toEqualTypeOf<Date>(),
-    )
-    await fabric.settle((await start('released')).result())
-    expect(warnings()).toEqual([expect.stringContaining('exactTypes: true')])
   })
 
   it('of children, races, signals and hooks come from the contract', async () => {

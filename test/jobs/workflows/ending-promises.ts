@@ -10,7 +10,7 @@ import {
   type WorkflowRun,
 } from '../../../src/index.ts'
 import { JOB_PLACE_MAX } from '../../../src/jobs/wire/index.ts'
-import { define, fail, sender, suspended, uniqueName, useDefaults, worker } from './flows.ts'
+import { define, fail, sender, suspended, uniqueName, worker } from './flows.ts'
 
 const until = (holds: () => unknown) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 })
 
@@ -96,7 +96,6 @@ export function endingPromises(): void {
   it.each(['cancelled', 'failed'])(
     'are refused by a run that is %s, also after its retry',
     async (end) => {
-      if (end === 'failed') await useDefaults()
       let isBroken = true
       const { start } = await define(async (run) => {
         await run.waitFor('go')

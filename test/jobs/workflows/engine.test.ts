@@ -335,17 +335,14 @@ describe('the function', () => {
     expect(await fabric.settle((await start('order')).result())).toBe('acme')
   })
 
-  it.each(['stop', 'unwind'] as const)(
-    'has its last step run unawaited, with %s',
-    async (cancellation) => {
-      const { fabric, node, pause, start } = await setUp()
-      let audited = 0
-      const audit = () => pause(500).then(() => ++audited)
-      node.workflow('order', (run) => void run.step('audit', audit), { cancellation })
-      await fabric.settle((await start('order')).result())
-      expect(audited).toBe(1)
-    },
-  )
+  it('has its last step run unawaited', async () => {
+    const { fabric, node, pause, start } = await setUp()
+    let audited = 0
+    const audit = () => pause(500).then(() => ++audited)
+    node.workflow('order', (run) => void run.step('audit', audit))
+    await fabric.settle((await start('order')).result())
+    expect(audited).toBe(1)
+  })
 
   it('gets the signals that came before a deadline first, however late a worker looks', async () => {
     const { fabric, node, start } = await setUp()
@@ -524,20 +521,6 @@ describe('a cancellation', () => {
       expect(releasedMs - startedMs).toBeCloseTo(expectedMs, -2)
     },
   )
-
-  it('names the option that would have cleaned up, once', async () => {
-    const { fabric, node, pause, start, warnings } = await setUp()
-    node.workflow('order', (run) =>
-      run.step('hold', ({ signal }) => pause(1_000).then(() => signal.aborted)),
-    )
-    for (const _ of [1, 2]) {
-      const run = await start('order')
-      await fabric.advance(500)
-      await fabric.settle(run.cancel())
-      await fabric.advance(1_000)
-    }
-    expect(warnings()).toEqual([expect.stringContaining("Pass cancellation: 'unwind'")])
-  })
 
   it('calls its hook again if that throws', async () => {
     const { fabric, node, start, warnings } = await setUp()

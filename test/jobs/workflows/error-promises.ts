@@ -1,7 +1,7 @@
 /** Tests that an error keeps what a program decides by, on each way that it can take. */
-import { beforeEach, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { type Node, RpcError, type WorkflowRun } from '../../../src/index.ts'
-import { define, sender, uniqueName, useDefaults, worker } from './flows.ts'
+import { define, sender, uniqueName, worker } from './flows.ts'
 
 const ONCE = { steps: { retries: 0 } }
 const FACTS = { name: 'CardError', code: 11000, status: 402, details: { card: [4, 2] } }
@@ -25,8 +25,6 @@ async function failingQueue(): Promise<string> {
 
 export function errorPromises(nodes: () => readonly [Node, Node]): void {
   describe('the name, code, status and details of an error', () => {
-    beforeEach(() => useDefaults())
-
     it('reach a workflow from each kind of step, also in a replay', async () => {
       const [near, far, passing, chosen] = ['near', 'far', 'passing', 'chosen'].map(uniqueName)
       const [first, second] = nodes()

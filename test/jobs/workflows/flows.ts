@@ -1,6 +1,6 @@
 /** Defines workflows for the tests that run on every kind of storage. */
 
-import { afterEach, beforeEach } from 'vitest'
+import { beforeEach } from 'vitest'
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
 import type { ServerMethods } from '../../../src/index.ts'
 import {
@@ -13,7 +13,6 @@ import {
 } from '../../../src/index.ts'
 
 let names = 0
-let urls: readonly [string, string]
 export let sender: Client & ServerMethods
 export let worker: Client & ServerMethods
 
@@ -43,24 +42,11 @@ export const uniqueName = (prefix: string) => `${prefix}-${++names}`
 
 /** @param nodes Returns two nodes. The sender connects to the first, the worker to the second. */
 export function connectForEachTest(nodes: () => readonly [Node, Node]): void {
-  beforeEach(() => {
+  const open = ({ url }: Node) => connect({ url, env: createRealEnv({ log: silentLog }) })
+  beforeEach(async () => {
     const [first, second] = nodes()
-    urls = [first.url, second.url]
-    return connectWith(null)
+    sender = await open(first)
+    worker = await open(second)
+    return () => Promise.all([sender.close(), worker.close()])
   })
-  afterEach(disconnect)
 }
-
-/** Replaces both clients with ones that have these `defaults`. */
-export async function useDefaults(defaults: '0.6' | '0.7' | null = '0.6'): Promise<void> {
-  await disconnect()
-  await connectWith(defaults)
-}
-
-async function connectWith(defaults: '0.6' | '0.7' | null): Promise<void> {
-  const open = (url: string) => connect({ url, defaults, env: createRealEnv({ log: silentLog }) })
-  sender = await open(urls[0])
-  worker = await open(urls[1])
-}
-
-const disconnect = () => Promise.all([sender.close(), worker.close()])

@@ -16,7 +16,7 @@ describe('generated programs', () => {
 
   it('stay known while the target of a merge restarts', async () => {
     const features = ['stragglers', 'inner-steps'] as const
-    const given = generateCase(91, CASE_SIZE, { isReleased: false, features })
+    const given = generateCase(91, CASE_SIZE, { features })
     expect(given.faults.map(({ kind }) => kind)).toEqual(
       expect.arrayContaining(['restart', 'merge']),
     )
@@ -25,7 +25,7 @@ describe('generated programs', () => {
 
   it('continue on an old path that a lost delivery chose, once that path is deployed again', async () => {
     const features = ['checkpoints', 'rolling-removal', 'inner-steps'] as const
-    const given = generateCase(2_013_306, CASE_SIZE, { isReleased: false, features })
+    const given = generateCase(2_013_306, CASE_SIZE, { features })
     expect(given.faults.map(({ kind }) => kind)).toEqual(expect.arrayContaining(['freeze', 'roll']))
     expect(await runCase(simulated, given)).toEqual([])
   })
@@ -33,7 +33,7 @@ describe('generated programs', () => {
   it('shrink to a small program that is printed as TypeScript', () => {
     const hasChild = (given: Parameters<typeof printCase>[0]) =>
       printCase(given).includes('run.child')
-    let smallest = generateCase(2, CASE_SIZE, { isReleased: false, features: [] })
+    let smallest = generateCase(2, CASE_SIZE, { features: [] })
     for (
       let next = smallerCases(smallest).find(hasChild);
       next;

@@ -204,17 +204,17 @@ describe('a step inside a step', () => {
     )
   })
 
-  it.each(['stop', 'unwind'] as const)('ends with a cancellation (%s)', async (cancellation) => {
+  it.each([false, true])('ends with a cancellation (force: %s)', async (force) => {
     const { fabric, node, start } = await setUp()
     const seen: string[] = []
     async function outer(run: WorkflowRun) {
       await run.waitFor('never').catch(() => seen.push('wait rejected'))
       await run.step('next', () => seen.push('next ran')).catch(() => seen.push('next rejected'))
     }
-    node.workflow('a', (run) => run.step('outer', () => outer(run)), { cancellation })
+    node.workflow('a', (run) => run.step('outer', () => outer(run)))
     const run = await start('a')
     await fabric.advance(1_000)
-    await fabric.settle(run.cancel())
+    await fabric.settle(run.cancel('enough', { force }))
     await fabric.advance(1_500)
     expect((await fabric.settle(run.status())).state).toBe('cancelled')
     expect(seen).toEqual(['wait rejected', 'next rejected'])

@@ -7,7 +7,7 @@ import { QUIET, startNode } from '../../node/web/web-world.ts'
 import { collect } from '../../support/collect.ts'
 
 it('finds the run of a user by its id and that user, and says so if the user is missing', async () => {
-  const node = await startNode({ defaults: '0.6' })
+  const node = await startNode()
   node.workflow('import', (run) => run.waitFor('go'), { onError() {} })
   const run = await node.workflows.start('import', null, { id: 'row-1', user: 'a/b' })
   const mistaken = node.workflows.get('import', 'row-1')
@@ -94,13 +94,8 @@ it.each([
   },
 )
 
-it('names a mistyped option of the queue, and blames no earlier release', async () => {
-  const lines: string[] = []
-  const logSink = (line: string) => lines.push(line)
-  const node = await createNode({ ...QUIET, logLevel: 'WARNING', defaults: '0.6' }, { logSink })
-  onTestFinished(() => node.stop())
-  await node.start()
+it('names a mistyped option of the queue', async () => {
+  const node = await startNode()
   const { ready } = node.workflow('import', () => {}, { queue: { maxOpenPerKy: 2 } as never })
   await expect(ready).rejects.toThrow('in JavaScript maxOpenPerKey?')
-  expect(lines.join()).not.toContain('earlier release')
 })

@@ -1,15 +1,9 @@
-/** Requests, timeouts and checkpoints with other processes, clients and releases. */
+/** Requests, timeouts and checkpoints with other processes and clients. */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import * as present from '../../../src/index.ts'
-import { connect } from '../../../src/index.ts'
 import { RunRequestError } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { buildRelease } from '../../releases/releases.ts'
-import { startActor } from '../../support/actor.ts'
-import { tested } from '../../support/matrix.ts'
-import { inPostgres, startNode } from '../../support/nodes.ts'
 import {
   clientOf,
   inTransaction,
@@ -73,41 +67,3 @@ describe.runIf(isPostgresNeeded)('in PostgreSQL', () => {
     expect(await run.result()).toBe(6)
   })
 })
-
-it.for(tested('0.5.0'))(
-  'a node of release %s refuses each of them with an error',
-  async (version) => {
-    const old = await startActor(buildRelease(version).module('index.js'))
-    onTestFinished(() => old.end('SIGKILL'))
-    await old.start({ host: '127.0.0.1', port: 0, monitoringEnabled: false, logLevel: 'ERROR' })
-    await using client = await connect(old.url)
-    const options = { onError() {} }
-    await client.workflow('long', (run) => run.step('a', () => 1, { checkpoint: 0 }), options).ready
-    await expect(client.workflows.start('long', 1, { timeoutMs: 1 })).rejects.toThrow(
-      'run_timeout_ms',
-    )
-    const scheduling = client.workflows.schedule('long', 'a', { cron: '* * * * *', timeoutMs: 1 })
-    await expect(scheduling).rejects.toThrow('run_timeout_ms')
-    const run = await client.workflows.start('long', null)
-    await expect(run.request('ask', 1)).rejects.toThrow('needs nodes of release 0.6.0')
-    await expect(run.result()).rejects.toThrow('needs nodes of release 0.6.0')
-  },
-)
-
-it.runIf(isPostgresNeeded).for(tested('0.5.0'))(
-  'a replica of release %s loses no answer, and no deadline',
-  async (version) => {
-    const settings = await inPostgres()
-    const node = await startNode(settings)
-    const last: typeof present = await import(buildRelease(version).module('index.js'))
-    const old = await startNode(last, { ...settings, peers: [node.url] })
-    await using client = await connect(old.url)
-    await client.workflow('echo', async (run) => {
-      await run.answer('ask', (n) => n)
-      return run.continueAsNew(null)
-    }).ready
-    const run = await node.workflows.start('echo', null, { timeoutMs: 6_000 })
-    for (const n of [1, 2]) expect(await run.request('ask', n, { timeoutMs: 5_000 })).toBe(n)
-    await expect(run.result()).rejects.toMatchObject(TIMED_OUT)
-  },
-)

@@ -46,10 +46,12 @@ describe('a schedule', () => {
     expect(await client.workflows.unschedule('order', 'bad')).toBe(true)
   })
 
-  it('may have the options of a queue, as in release 0.5.0', async () => {
+  it('is refused with the options of a message', async () => {
     const { client } = await startClient()
     const options = { ...YEARLY, input: null, orderKey: 'a', topic: 'b' }
-    expect(await client.workflows.schedule('open', 'yearly', options)).toHaveProperty('dueAt')
+    await expect(client.workflows.schedule('open', 'yearly', options)).rejects.toThrow(
+      "has no option 'orderKey'",
+    )
   })
 
   it('of an unknown workflow is refused like a start', async () => {
@@ -73,14 +75,10 @@ it('startOrSignal waits for an asynchronous schema', async () => {
 })
 
 describe('a signal that the contract does not declare', () => {
-  it('is delivered, with one warning', async () => {
-    const { logged, client } = await startClient()
+  it('is refused by signal', async () => {
+    const { client } = await startClient()
     const run = await client.workflows.start('order', { no: 1 })
-    await run.signal('paid', true)
-    expect(logged('no signal')).toEqual([])
-    await Promise.all([run.signal('payed', 1), run.signal('payed', 1)])
-    expect(await run.result()).toBe(1)
-    expect(logged('no signal')).toEqual([expect.stringMatching(/'payed'.*'order'.*paid/)])
+    await expect(run.signal('payed', 1)).rejects.toThrow(/'payed'.*'order'.*paid/)
   })
 
   it('is refused by startOrSignal, unless the workflow declares no signals', async () => {
@@ -96,9 +94,19 @@ describe('a signal that the contract does not declare', () => {
   })
 })
 
+it.each([
+  [{ cancellation: 'stop' }, /no option 'cancellation'; remove it.*force: true/],
+  [{ cancellation: 'unwind' }, /no option 'cancellation'; remove it/],
+  [{ exactTypes: true }, /no option 'exactTypes'; remove it/],
+])('workflow refuses %j with the upgrade step', async (options, message) => {
+  const { client } = await startClient()
+  expect(() => client.workflow('other', () => 1, options as object)).toThrow(message)
+})
+
 describe('the error for an option of the keys', () => {
   it('names the option that a workflow needs for a fairKey', async () => {
     const { client } = await startClient()
+    await client.declareQueue('workflow.open', { fairShare: false })
     const remedy = /workflow 'open'.*fairKey.*queue: { maxOpenPerKey/
     const key = { fairKey: 'acme' }
     await expect(client.workflows.start('open', null, key)).rejects.toThrow(remedy)

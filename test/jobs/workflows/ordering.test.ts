@@ -5,7 +5,7 @@ import { defineContract, type WorkflowRun } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { STORED, setUp } from './sim-world.ts'
 
-const UNWIND = { onError() {} } as const
+const QUIET = { onError() {} } as const
 const fail = () => Promise.reject(new Error('broken'))
 
 describe('the first attempt of a step', () => {
@@ -16,30 +16,23 @@ describe('the first attempt of a step', () => {
     'other work': (_: WorkflowRun, pause: (ms: number) => unknown) => pause(5),
     suspension: (run: WorkflowRun) => run.sleep('first', 5_000),
   }
-  const cases = Object.keys(before).flatMap((name) => [
-    [name, 'stop'] as const,
-    [name, 'unwind'] as const,
-  ])
 
-  it.each(cases)(
-    'sees the variables of its call, after %s, with %s',
-    async (name, cancellation) => {
-      const { fabric, node, pause, start } = await setUp(STORED, 1)
-      const define = async (run: WorkflowRun) => {
-        await before[name as keyof typeof before](run, pause)
-        const sent: Promise<number[]>[] = []
-        let batch: number[] = []
-        for (const item of [1, 2, 3]) {
-          batch.push(item)
-          sent.push(run.step(`send-${item}`, () => [...batch]))
-          batch = []
-        }
-        return Promise.all(sent)
+  it.each(Object.keys(before))('sees the variables of its call, after %s', async (name) => {
+    const { fabric, node, pause, start } = await setUp(STORED, 1)
+    const define = async (run: WorkflowRun) => {
+      await before[name as keyof typeof before](run, pause)
+      const sent: Promise<number[]>[] = []
+      let batch: number[] = []
+      for (const item of [1, 2, 3]) {
+        batch.push(item)
+        sent.push(run.step(`send-${item}`, () => [...batch]))
+        batch = []
       }
-      node.workflow('batches', define, { cancellation })
-      expect(await fabric.settle((await start('batches')).result())).toEqual([[1], [2], [3]])
-    },
-  )
+      return Promise.all(sent)
+    }
+    node.workflow('batches', define)
+    expect(await fabric.settle((await start('batches')).result())).toEqual([[1], [2], [3]])
+  })
 })
 
 describe('a step of a race', () => {
@@ -64,7 +57,7 @@ describe('a cleanup', () => {
     const { fabric, node, pause, start } = await setUp()
     const events: string[] = []
     const work = (name: string) => pause(name === 'slow' ? 2_500 : 0).then(() => events.push(name))
-    node.workflow('book', (run) => define(run, work), UNWIND)
+    node.workflow('book', (run) => define(run, work), QUIET)
     const run = await start('book')
     await fabric.advance(500)
     await fabric.settle(run.cancel('no'))
@@ -164,7 +157,7 @@ describe('a cleanup', () => {
 
   it('does not keep its run by a wait that it has left', async () => {
     const { fabric, node, start } = await setUp()
-    node.workflow('left', leavesWait, UNWIND)
+    node.workflow('left', leavesWait, QUIET)
     const run = await start('left')
     await fabric.advance(500)
     await fabric.settle(run.cancel('no'))
@@ -185,7 +178,7 @@ describe('a cleanup', () => {
       const other = run.sleep('pause', 500).then(() => run.step('notify', () => {}))
       await run.step('release', () => isBroken && fail(), { retries: 0 }).finally(() => other)
     }
-    node.workflow('twice', define, UNWIND)
+    node.workflow('twice', define, QUIET)
     const run = await start('twice')
     await fabric.advance(500)
     await fabric.settle(run.cancel('no'))
@@ -200,7 +193,7 @@ describe('a cleanup', () => {
       isStuck
         ? run.waitFor('go').finally(() => run.step('release', () => new Promise(() => {})))
         : 'done'
-    node.workflow('stuck', define, { ...UNWIND, concurrency: 1 })
+    node.workflow('stuck', define, { ...QUIET, concurrency: 1 })
     const run = await start('stuck', true)
     for (const force of [false, true]) {
       await fabric.advance(1_000)
@@ -218,7 +211,7 @@ describe('a cancellation', () => {
     const { fabric, node, start } = await setUp()
     await fabric.settle(node.declareQueue('full', { maxSize: 1 }))
     await fabric.settle(node.send('full', 1))
-    node.workflow('waits', define, UNWIND)
+    node.workflow('waits', define, QUIET)
     const run = await start('waits')
     await fabric.advance(500)
     await fabric.settle(run.cancel('no'))

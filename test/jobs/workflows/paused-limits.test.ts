@@ -1,14 +1,14 @@
 /** Tests what happens during the pause of a limit, and at its end. */
 import { describe, expect, it } from 'vitest'
 import type { Step, StepLimit, StepOptions, WorkflowRun } from '../../../src/index.ts'
-import { RECOMMENDED, setUp } from './sim-world.ts'
+import { setUp } from './sim-world.ts'
 
 const refusal = (ms: number) => ({ status: 503, headers: { 'retry-after-ms': `${ms}` } })
 
 describe('the end of a pause', () => {
   /** Returns when each of 200 waiting steps began, counted from the end of the pause. */
   async function resumed(pauseMs: number, isEndedEarly = false): Promise<number[]> {
-    const { fabric, node, start } = await setUp(RECOMMENDED)
+    const { fabric, node, start } = await setUp()
     const limit = { name: 'model', concurrency: 1_000 }
     const begunMs: number[] = []
     let endMs = 0
@@ -50,7 +50,7 @@ describe('the cleanup of a cancelled run', () => {
     count: number,
     { own, refusesFirst }: { own?: StepOptions; refusesFirst?: boolean } = {},
   ) {
-    const { fabric, node, pause, start } = await setUp(RECOMMENDED)
+    const { fabric, node, pause, start } = await setUp()
     const begunMs: number[] = []
     const seen = { asked: 0, running: 0, runningMax: 0 }
     const ask = () => Promise.reject(refusal(600_000)).finally(() => seen.asked++)

@@ -14,9 +14,9 @@ import { eventPromises } from '../events/promises.ts'
 import { checkpointPromises } from './checkpoint-promises.ts'
 import { completionPromises } from './completion-promises.ts'
 import { deadlinePromises } from './deadline-promises.ts'
-import { defaultsPromises } from './defaults-promises.ts'
 import { endingPromises } from './ending-promises.ts'
 import { errorPromises } from './error-promises.ts'
+import { failurePromises } from './failure-promises.ts'
 import {
   connectForEachTest,
   type Definition,
@@ -60,7 +60,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('deploys', deployPromises)
   describe('operations', operationPromises)
   errorPromises(nodes)
-  describe('the setting defaults', defaultsPromises)
+  describe('a failure', failurePromises)
   describe('requests', requestPromises)
   describe('deadlines', deadlinePromises)
   describe('the completing write', completionPromises)

@@ -5,7 +5,7 @@ import { createNode } from '../../../src/index.ts'
 const RUNS = 2_000
 const LANES = 8
 
-const node = await createNode({ defaults: '0.8', port: 0, logLevel: 'CRITICAL' })
+const node = await createNode({ port: 0, logLevel: 'CRITICAL' })
 node.workflow(
   'steps',
   async (run) => {

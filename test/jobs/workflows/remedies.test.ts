@@ -6,7 +6,7 @@ import { createTestFabric } from '../../../src/testing.ts'
 const HOUR_MS = 3_600_000
 
 async function begin(definition: (run: RunContext, dueMs: number) => unknown) {
-  const fabric = await createTestFabric({ nodes: 1, seed: 1, settings: { defaults: '0.7' } })
+  const fabric = await createTestFabric({ nodes: 1, seed: 1 })
   onTestFinished(() => fabric[Symbol.dispose]())
   fabric.node(0).workflow('sla', async (run) => definition(run, (await run.now('began')) + HOUR_MS))
   const run = await fabric.settle(fabric.node(0).workflows.start('sla', null))

@@ -1,7 +1,7 @@
 /** What a fork that takes the place of its original guarantees, for every kind of queue storage. */
 import { expect, it, vi } from 'vitest'
 import type { Job, RunContext } from '../../../src/index.ts'
-import { define, fail, sender, suspended, useDefaults } from './flows.ts'
+import { define, fail, sender, suspended } from './flows.ts'
 
 const eventually = (check: () => unknown) => vi.waitFor(check, { timeout: 20_000 })
 const reaches = (run: Job, state: string) =>
@@ -73,7 +73,6 @@ export function replacementPromises(): void {
   })
 
   it('follow each other in every state, with the tags of the original', async () => {
-    await useDefaults()
     let [numbers, price] = [0, 0]
     const definition = async (run: RunContext, input: string) => {
       const values = [
@@ -145,7 +144,6 @@ export function replacementPromises(): void {
   })
 
   it('are refused during a cancellation, and with options of their own', async () => {
-    await useDefaults()
     const { name, start, stop } = await define((run) => run.waitFor('go'))
     const run = await start()
     await suspended(run)

@@ -2,7 +2,7 @@ import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { StepLimit } from '../../../src/index.ts'
 import { sampled } from '../../support/sampled.ts'
-import { RECOMMENDED, setUp } from './sim-world.ts'
+import { setUp } from './sim-world.ts'
 
 interface Task {
   readonly limit: StepLimit[]
@@ -10,7 +10,7 @@ interface Task {
 }
 
 async function runAll(tasks: readonly Task[]) {
-  const { fabric, node, pause, start } = await setUp(RECOMMENDED)
+  const { fabric, node, pause, start } = await setUp()
   const attempts: (Task & { beganMs: number })[] = []
   let deliveries = 0
   const firstMs = fabric.nowMs

@@ -8,8 +8,6 @@ export const STORED: SettingsInput = {
   monitoringEnabled: false,
 }
 
-export const RECOMMENDED: SettingsInput = { defaults: '0.6' }
-
 export async function setUp(
   settings: SettingsInput | ((index: number) => SettingsInput) = {},
   nodes = 1,

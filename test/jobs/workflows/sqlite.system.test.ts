@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type Node, type SettingsInput } from '../../../src/index.ts'
+import { sampled, sampleTests } from '../../support/sampled.ts'
 import { startPair, stopAll } from '../queue/job-nodes.ts'
 import { startQueueNode } from '../queue/start-queue-node.ts'
 import { inSqlite } from './generated/worlds.ts'
@@ -23,9 +24,12 @@ describe('workflows in SQLite', () => {
     await stopAll(nodes)
     rmSync(folder, { recursive: true })
   })
-  workflowPromises(() => nodes)
+  describe('keep the promises', () => {
+    sampleTests()
+    workflowPromises(() => nodes)
+  })
 
-  it('give slots as the model does', () => checkSlots(inSqlite, 2))
+  it('give slots as the model does', () => checkSlots(inSqlite, 2, sampled(80)))
 
   it('stay closed for signals while their node restarts', async () => {
     let node = await startQueueNode('Di', stored('closed'))

@@ -13,8 +13,6 @@ import {
 import { connect as connectToDatabase } from '../../../src/postgres.ts'
 import { freePorts } from '../../../src/tools/testing/index.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { buildRelease, LAST_RELEASE } from '../../releases/releases.ts'
-import { tested } from '../../support/matrix.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 import { startNode } from '../../support/nodes.ts'
 import { collectRows } from '../../support/observed-table.ts'
@@ -152,55 +150,28 @@ describe.runIf(isPostgresNeeded)('startOrSignal in a transaction', () => {
     expect(await (await commit(1, { id: 'c' })).cancel()).toBe(true)
   })
 
-  it.for(tested('0.6.0', LAST_RELEASE))(
-    'lets twenty transactions address the same ids in any order, beside release %s',
-    async (version) => {
-      const databaseUrl = await database.another()
-      const node = await startNode({ databaseUrl })
-      const old = await startNode(await import(buildRelease(version).module('index.js')), {
-        databaseUrl,
+  it('lets twenty transactions address the same ids in any order', async () => {
+    const databaseUrl = await database.another()
+    const node = await startNode({ databaseUrl })
+    const seen: unknown[] = []
+    for (const one of [node, await startNode({ databaseUrl })])
+      await one.workflow('each', async (run) => {
+        const value = await takeOne(run)
+        await run.step('note', () => seen.push(value))
+      }).ready
+    const sent: string[] = []
+    const transactions = Array.from({ length: 20 }, (_, n) => {
+      const { pool, send } = senderOf(node, 'each', databaseUrl)
+      return inTransaction(pool, async (transaction) => {
+        for (const id of ['abc', 'cba', 'bca', 'acb'][n % 4] as string) {
+          sent.push(id + n)
+          await send(id + n, { id, transaction })
+        }
       })
-      const seen: unknown[] = []
-      for (const one of [node, old, await startNode({ databaseUrl })])
-        await one.workflow('each', async (run) => {
-          const value = await takeOne(run)
-          await run.step('note', () => seen.push(value))
-        }).ready
-      const sent: string[] = []
-      const transactions = Array.from({ length: 20 }, (_, n) => {
-        const { pool, send } = senderOf(node, 'each', databaseUrl)
-        return inTransaction(pool, async (transaction) => {
-          for (const id of ['abc', 'cba', 'bca', 'acb'][n % 4] as string) {
-            sent.push(id + n)
-            await send(id + n, { id, transaction })
-          }
-        })
-      })
-      await Promise.all(transactions)
-      await eventually(() => expect(seen.toSorted()).toEqual(sent.toSorted()))
-    },
-  )
-
-  it.for(tested('0.6.0'))(
-    'is left alone by release %s until a newer process begins the run',
-    async (version) => {
-      const databaseUrl = await withoutNodes()
-      const client = await clientOf(databaseUrl)
-      const { commit, pool } = senderOf(client, 'idle', databaseUrl)
-      const old = await startNode(await import(buildRelease(version).module('index.js')), {
-        databaseUrl,
-      })
-      await old.workflow('idle', takeOne).ready
-      const open = await old.workflows.start('idle', null, { id: 'open' })
-      const run = await commit('new')
-      await commit('for the open run', { id: 'open' })
-      expect(await open.result()).toBe('for the open run')
-      expect((await pool.query('SELECT job FROM mpreg.pending_signal')).rows).toEqual([
-        { job: 'a' },
-      ])
-      expect(await run.result()).toBe('new')
-    },
-  )
+    })
+    await Promise.all(transactions)
+    await eventually(() => expect(seen.toSorted()).toEqual(sent.toSorted()))
+  })
 
   it.each(['INSERT ON mpreg.job', 'DELETE ON mpreg.pending_signal'])(
     'delivers each committed signal once if its node is killed at %s',

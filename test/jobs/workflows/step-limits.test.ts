@@ -3,6 +3,8 @@ import { describe, expect, it, vi } from 'vitest'
 import type { RunContext, Step, StepOptions, WorkflowOptions } from '../../../src/index.ts'
 import { JobArgumentError } from '../../../src/jobs/server/front/jobs/job-errors.ts'
 import { NodeLimits } from '../../../src/jobs/server/limits/node-limits.ts'
+import { sampled } from '../../support/sampled.ts'
+import { seeds } from '../../support/sweeps.ts'
 import { STORED, setUp } from './sim-world.ts'
 
 const ONE = { name: 'model', concurrency: 1 }
@@ -77,13 +79,13 @@ describe('a step with a limit', () => {
     expect(begun.slice(0, 3)).toEqual([45_000, 1, 2])
   })
 
-  it.each(['stop', 'unwind'] as const)(
-    'gives up its place at once with %s',
-    async (cancellation) => {
-      const { begun, fabric, start } = await withWorker({ limit: ONE }, { cancellation })
+  it.each([false, true])(
+    'gives up its place at once when it is cancelled (force: %s)',
+    async (force) => {
+      const { begun, fabric, start } = await withWorker({ limit: ONE })
       await start('a', 1_000)
       const [cancelled, last] = [await start('a', 1), await start('a', 2)]
-      await fabric.settle(cancelled.cancel())
+      await fabric.settle(cancelled.cancel('enough', { force }))
       await expect(fabric.settle(cancelled.result(), 200)).rejects.toThrow('cancelled')
       await fabric.settle(last.result(), 1_000)
       expect(begun).toEqual([1_000, 2])
@@ -133,7 +135,6 @@ describe('a step with a limit', () => {
     ['crashes without storage', {}, 'crash'],
     ['crashes with storage', STORED, 'crash'],
     ['stops with storage', STORED, 'stop'],
-    ['crashes, and merges only on request', { ...STORED, defaults: '0.7' as const }, 'crash'],
   ])('goes on under one limit if the node that has it %s', async (_, settings, end) => {
     const { fabric, node, pause, start } = await setUp(settings, 3)
     await fabric.settle(node.declareQueue('mpreg.limits'))
@@ -156,7 +157,6 @@ describe('a step with a limit', () => {
     await fabric.start(0)
     await fabric.advance(60_000)
     await expectService(3_000)
-    if (!('defaults' in settings)) return
     const discarding = fabric.node(1).call('queue_discard', 'mpreg.limits')
     expect(await fabric.settle(discarding)).toMatchObject({ discarded: [] })
   })
@@ -320,7 +320,7 @@ async function generated(seed: number, hasFaults: boolean) {
   return { allowedMs, calls, startedMs }
 }
 
-describe.each(Array.from({ length: Number(process.env.SEEDS ?? 4) }, (_, at) => at + 1))(
+describe.each(seeds(Number(process.env.SEEDS ?? sampled(4))))(
   'generated steps of seed %i',
   (seed) => {
     /** The time that the messages of a hand-over may take. */

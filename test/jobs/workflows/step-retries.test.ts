@@ -7,19 +7,15 @@ import {
   type StepOptions,
   type WorkflowRun,
 } from '../../../src/index.ts'
-import { RECOMMENDED, setUp } from './sim-world.ts'
+import { setUp } from './sim-world.ts'
 
 const refusal = (seconds: number, status = 429) =>
   Object.assign(new Error('later'), { status, headers: { 'retry-after': `${seconds}` } })
 const MODEL: StepLimit = { name: 'model' }
 
 /** Runs one step that throws these errors in turn. Returns when each attempt began. */
-async function attemptsOf(
-  errors: unknown[],
-  options: StepOptions,
-  settings: Parameters<typeof setUp>[0] = RECOMMENDED,
-) {
-  const { fabric, node, start } = await setUp(settings)
+async function attemptsOf(errors: unknown[], options: StepOptions) {
+  const { fabric, node, start } = await setUp()
   const begunMs: number[] = []
   const ask = () =>
     begunMs.push(fabric.nowMs) <= errors.length && Promise.reject(errors[begunMs.length - 1])
@@ -51,21 +47,14 @@ describe.each([undefined, MODEL])('Retry-After in a step with the limit %j', (li
     ])
   })
 
-  it.each([
-    ['0.6', 'failed'],
-    ['0.7', 'answered'],
-  ] as const)('as a member leaves a step with the defaults %s %s', async (defaults, expected) => {
+  it('is waited for if it is a member of the error', async () => {
     const errors = Array(2).fill(Object.assign(new Error('later'), { retryAfter: 12 }))
-    const { end, gapsMs } = await attemptsOf(
-      errors,
-      { limit, retries: 1 },
-      { ...RECOMMENDED, defaults },
-    )
-    expect([end, Math.min(...gapsMs) >= 12_000]).toEqual([expected, defaults === '0.7'])
+    const { end, gapsMs } = await attemptsOf(errors, { limit, retries: 1 })
+    expect([end, Math.min(...gapsMs) >= 12_000]).toEqual(['answered', true])
   })
 
   it('is waited for if it is a date', async () => {
-    const { fabric, node, start } = await setUp(RECOMMENDED)
+    const { fabric, node, start } = await setUp()
     const begunMs: number[] = []
     const ask = () => {
       const date = new Date(1000 * (fabric.env(0).clock.wall() + 21)).toUTCString()
@@ -86,7 +75,7 @@ describe.each([undefined, MODEL])('Retry-After in a step with the limit %j', (li
   it.each(['ask', 'relay', 'own code'])(
     'reaches the step from a call of %s on another node',
     async (fun) => {
-      const { fabric, node, start } = await setUp(RECOMMENDED, 2)
+      const { fabric, node, start } = await setUp({}, 2)
       const begunMs: number[] = []
       const other = fabric.node(1)
       other.register('ask', () => {
@@ -131,7 +120,7 @@ describe.each([undefined, MODEL, { ...MODEL, concurrency: 100 }, { ...MODEL, per
   'a pause under the limit %j',
   (limit) => {
     it('lets the steps that have waited resume one after another', async () => {
-      const { fabric, node, start } = await setUp(RECOMMENDED)
+      const { fabric, node, start } = await setUp()
       const backMs = fabric.nowMs + 20_000
       const servedMs: number[] = []
       const ask = () =>
@@ -165,7 +154,7 @@ describe('a NonRetryableError', () => {
   )
 
   it.each(['step', 'call'])('ends those of a %s, and of the step around it', async (kind) => {
-    const { fabric, node, start } = await setUp(RECOMMENDED)
+    const { fabric, node, start } = await setUp()
     const attempts: string[] = []
     const charge = () => attempts.push('inner') && Promise.reject(new CardDeclinedError('declined'))
     node.register('charge', charge)

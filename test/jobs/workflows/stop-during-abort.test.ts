@@ -3,7 +3,7 @@ import type { Step, WorkflowRun } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 
 it('lets an aborted step finish on a stopping worker, although its inner step has to wait', async () => {
-  const fabric = await createTestFabric({ nodes: 1, seed: 1, settings: { defaults: '0.7' } })
+  const fabric = await createTestFabric({ nodes: 1, seed: 1 })
   onTestFinished(() => fabric[Symbol.dispose]())
   const node = fabric.node(0)
   const pause = (ms: number) =>

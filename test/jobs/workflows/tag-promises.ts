@@ -4,6 +4,7 @@ import { expect, it } from 'vitest'
 import type { ListedRun, Node, RunQuery, Tags } from '../../../src/index.ts'
 import { LATEST } from '../../../src/jobs/server/jobs/job-inspection.ts'
 import { JOB_PARTS } from '../../../src/jobs/storage/index.ts'
+import { sampled } from '../../support/sampled.ts'
 import { define, fail, sender, suspended, uniqueName, worker } from './flows.ts'
 
 const newTags = () => ({ customer: uniqueName('c'), tenant: 'a "b"=\\,é😀' })
@@ -119,7 +120,7 @@ function runPromises(nodes: () => readonly [Node, Node]): void {
       const waiting = await worker.queues.peek(`workflow.${workflow}`, { tags, limit: 99 })
       expect(shown(idsOf(waiting).map((id) => ({ id, workflow })))).toEqual(ofOne)
     })
-    await fc.assert(property, { numRuns: 8, examples: [[{ all }, 7]] })
+    await fc.assert(property, { numRuns: sampled(8), examples: [[{ all }, 7]] })
   })
 }
 

@@ -5,8 +5,8 @@ import { STORED, setUp } from './sim-world.ts'
 const QUEUE = 'workflow.a'
 const tags = { customer: 'ada' }
 
-async function world(defaults: '0.6' | '0.7') {
-  const { fabric } = await setUp({ ...STORED, defaults, enableDefaultQueue: true }, 3)
+async function world() {
+  const { fabric } = await setUp({ ...STORED, enableDefaultQueue: true }, 3)
   const call = (at: number, fun: string, ...args: unknown[]) =>
     fabric.settle(fabric.call(at, `queue_${fun}`, QUEUE, ...args))
   const list = async (at: number, query: object = { tags }) =>
@@ -29,7 +29,7 @@ async function world(defaults: '0.6' | '0.7') {
 }
 
 it('rejects until a stored queue that is down has been given up', async () => {
-  const { create, expectRefusals, fabric, list } = await world('0.7')
+  const { create, expectRefusals, fabric, list } = await world()
   await create(0)
   fabric.crash(0)
   await fabric.advance(20 * 60_000)
@@ -39,7 +39,7 @@ it('rejects until a stored queue that is down has been given up', async () => {
 })
 
 it('rejects until a copy that is set aside has been discarded', async () => {
-  const { call, divide, expectRefusals, fabric, list } = await world('0.7')
+  const { call, divide, expectRefusals, fabric, list } = await world()
   await divide()
   fabric.heal()
   await fabric.advance(90_000)
@@ -51,7 +51,7 @@ it('rejects until a copy that is set aside has been discarded', async () => {
 })
 
 it('rejects until a replaced queue that has returned is merged', async () => {
-  const { call, create, expectRefusals, fabric, list } = await world('0.7')
+  const { call, create, expectRefusals, fabric, list } = await world()
   await create(0)
   fabric.crash(0)
   await fabric.advance(30_000)
@@ -65,13 +65,15 @@ it('rejects until a replaced queue that has returned is merged', async () => {
 })
 
 it('rejects while a queue is being merged', async () => {
-  const { divide, expectRefusals, fabric, list } = await world('0.6')
+  const { call, divide, expectRefusals, fabric, list } = await world()
   await divide()
   // The merge waits for the running job.
   const done = Promise.withResolvers<void>()
   fabric.node(1).consume(QUEUE, () => done.promise)
   await fabric.advance(1_000)
   fabric.heal()
+  await fabric.advance(90_000)
+  await call(2, 'merge')
   const source = () => fabric.node(1).queues?.get(QUEUE)
   expect(await fabric.until(() => source()?.moves?.isLeaving === true, 120_000)).toBe(true)
   await fabric.advance(5_000)

@@ -9,13 +9,12 @@ import {
 } from '../../../src/index.ts'
 import { define, fail, sender, suspended, uniqueName, worker } from './flows.ts'
 
-const UNWIND = { cancellation: 'unwind' } as const
 const ONCE = { retries: 0 }
 
 export function treePromises(): void {
   describe('races', racePromises)
   describe('children', childPromises)
-  describe('cancellation that unwinds', unwindPromises)
+  describe('cancellation', unwindPromises)
   describe('hooks', hookPromises)
   describe('continuations', continuationPromises)
 }
@@ -42,7 +41,7 @@ async function defineChild(log: string[]) {
     } finally {
       await run.step('clean up', () => log.push('child cleaned up'))
     }
-  }, UNWIND)
+  })
   return { name: child.name, waiting: waiting.then((id) => sender.workflows.get(child.name, id)) }
 }
 
@@ -133,14 +132,12 @@ function childPromises(): void {
     const child = await defineChild(log)
     let isBroken = true
     const check = () => child.waiting.then(() => isBroken && fail('broken'))
-    const { start } = await define(
-      (run) =>
-        Promise.all([
-          run.child('child', child.name, null),
-          run.job('mail', queue, null, { detached: true }),
-          run.step('check', check, ONCE),
-        ]),
-      UNWIND,
+    const { start } = await define((run) =>
+      Promise.all([
+        run.child('child', child.name, null),
+        run.job('mail', queue, null, { detached: true }),
+        run.step('check', check, ONCE),
+      ]),
     )
     const run = await start()
     await expect(run.result()).rejects.toThrow('broken')
@@ -159,7 +156,6 @@ function childPromises(): void {
     const child = await defineChild([])
     const { start } = await define(
       (run) => void run.child('child', child.name, null, { detached: true }),
-      UNWIND,
     )
     await (await start()).result()
     const handle = await child.waiting
@@ -185,7 +181,7 @@ function unwindPromises(): void {
         await run.step('release', () => log.push(`released ${seen}`))
       }
       return 'swallowed'
-    }, UNWIND)
+    })
     const run = await start()
     await Promise.all([begun, child.waiting])
     expect(await run.cancel('the user has left')).toBe(true)
@@ -205,7 +201,7 @@ function unwindPromises(): void {
     const { start } = await define(async (run) => {
       await run.step('check', () => begun.resolve() ?? cancelled.promise)
       await run.step('charge', () => ran.push('charge'))
-    }, UNWIND)
+    })
     const run = await start()
     await begun.promise
     await run.cancel()
@@ -222,7 +218,7 @@ function unwindPromises(): void {
         await shielded.step('release', () => log.push('released'))
       })
       await run.step('next', () => log.push('next'))
-    }, UNWIND)
+    })
     const run = await start()
     await suspended(run)
     await run.cancel()
@@ -234,12 +230,10 @@ function unwindPromises(): void {
 
   it('fails the run if the cleanup fails, and a retry continues the cleanup', async () => {
     let attempts = 0
-    const { start } = await define(
-      (run) =>
-        run
-          .waitFor('go')
-          .finally(() => run.step('release', () => ++attempts > 1 || fail('down'), ONCE)),
-      UNWIND,
+    const { start } = await define((run) =>
+      run
+        .waitFor('go')
+        .finally(() => run.step('release', () => ++attempts > 1 || fail('down'), ONCE)),
     )
     const run = await start()
     await suspended(run)
@@ -252,22 +246,21 @@ function unwindPromises(): void {
 
   it('ends a run that has not begun at once, and a retry then runs it', async () => {
     const definition = (run: WorkflowRun) => run.step('work', () => 'done')
-    const { name, start, stop } = await define(definition, UNWIND)
+    const { name, start, stop } = await define(definition)
     await stop()
     const run = await start()
     expect(await run.cancel()).toBe(true)
     expect(await run.status()).toMatchObject({ state: 'cancelled' })
     await run.retry()
-    await define(definition, UNWIND, name)
+    await define(definition, {}, name)
     expect(await run.result()).toBe('done')
   })
 
   it('skips the cleanup with force, but still reaches the children', async () => {
     const log: string[] = []
     const child = await defineChild(log)
-    const { start } = await define(
-      (run) => run.child('child', child.name, null).finally(() => log.push('parent')),
-      UNWIND,
+    const { start } = await define((run) =>
+      run.child('child', child.name, null).finally(() => log.push('parent')),
     )
     const run = await start()
     await Promise.all([child.waiting, suspended(run)])
@@ -275,19 +268,6 @@ function unwindPromises(): void {
     expect(await run.status()).toMatchObject({ state: 'cancelled' })
     await expect((await child.waiting).result()).rejects.toThrow(JobCancelledError)
     expect(log).toEqual(['child cleaned up'])
-  })
-
-  it('ends the run without a cleanup in a worker that does not unwind', async () => {
-    const log: string[] = []
-    const definition = (run: WorkflowRun) => run.waitFor('go').finally(() => log.push('finally'))
-    const { name, start, stop } = await define(definition, UNWIND)
-    const run = await start()
-    await suspended(run)
-    await stop()
-    await define(definition, {}, name)
-    await run.cancel('enough')
-    await expect(run.result()).rejects.toThrow('was cancelled: enough')
-    expect(log).toEqual([])
   })
 }
 

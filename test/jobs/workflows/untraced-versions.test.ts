@@ -1,6 +1,7 @@
 /** Deploys around inner steps end in the same way without an async context, as in a browser. */
 import { describe, expect, it, vi } from 'vitest'
 import type { WorkflowRun } from '../../../src/index.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import type { Version } from './deployment.ts'
 
 const builtins = vi.spyOn(process, 'getBuiltinModule').mockReturnValue(undefined)
@@ -50,21 +51,24 @@ const BEGINNINGS: [string, Shape][] = [
 ]
 const AFTER_TIMER: [string, Shape] = ['after a timer', (_, charge, pause) => pause(50).then(charge)]
 
-describe.each([...BEGINNINGS, AFTER_TIMER])('an inner step that begins %s', (_, begin) => {
-  const inEnded: Shape = (run, ...rest) => run.step('outer', () => begin(run, ...rest))
-  const inRetried: Shape = (run, ...rest) => retried(run, () => begin(run, ...rest))
+describe.each(sampleOf([...BEGINNINGS, AFTER_TIMER]))(
+  'an inner step that begins %s',
+  (_, begin) => {
+    const inEnded: Shape = (run, ...rest) => run.step('outer', () => begin(run, ...rest))
+    const inRetried: Shape = (run, ...rest) => retried(run, () => begin(run, ...rest))
 
-  it('lets its run go on once the call of patched has been removed', async () => {
-    for (const shape of [inEnded, inRetried, besideLongStep(inEnded), besideLongStep(inRetried)])
-      expect(await meet(shape, 'new')).toEqual(['completed', ['new']])
-  })
+    it('lets its run go on once the call of patched has been removed', async () => {
+      for (const shape of [inEnded, inRetried, besideLongStep(inEnded), besideLongStep(inRetried)])
+        expect(await meet(shape, 'new')).toEqual(['completed', ['new']])
+    })
 
-  it('makes its run wait out a rollback', async () => {
-    expect(await meet(inRetried, 'old')).toEqual(['suspended', ['new']])
-  })
-})
+    it('makes its run wait out a rollback', async () => {
+      expect(await meet(inRetried, 'old')).toEqual(['suspended', ['new']])
+    })
+  },
+)
 
-describe.each(BEGINNINGS)('a step that begins %s beside a running step', (_, begin) => {
+describe.each(sampleOf(BEGINNINGS))('a step that begins %s beside a running step', (_, begin) => {
   it('makes its run wait out a rollback', async () => {
     const shape: Shape = (run, ...rest) =>
       run.step('before', () => 1).then(() => besideLongStep(begin)(run, ...rest))

@@ -20,13 +20,12 @@ export function versionPromises(): void {
         return side
       }
     }
-    const options = { cancellation: 'unwind' } as const
 
     it.each(['signalled', 'cancelled'])(
       'leave the runs that are %s to the new worker, while the old one stays',
       async (event) => {
         const effects: string[] = []
-        const flow = await define(order(true, effects), options)
+        const flow = await define(order(true, effects))
         const runs = await Promise.all(['a', 'b', 'c', 'd'].map((id) => flow.start(null, id)))
         await Promise.all(runs.map(suspended))
         await flow.stop()
@@ -35,7 +34,7 @@ export function versionPromises(): void {
           replays.set(run.id, (replays.get(run.id) ?? 0) + 1)
           return order(false, effects)(run)
         }
-        await define(old, options, flow.name)
+        await define(old, {}, flow.name)
         for (const run of runs)
           await (event === 'signalled' ? run.signal('packed', 1) : run.cancel())
         await expect
@@ -47,7 +46,7 @@ export function versionPromises(): void {
           })
           .toBe("a worker whose code has the change 'provider'")
 
-        await using _ = sender.workflow(flow.name, order(true, effects), options)
+        await using _ = sender.workflow(flow.name, order(true, effects))
         const ends = await Promise.all(runs.map((run) => run.result().catch(({ code }) => code)))
         expect(ends).toEqual(runs.map(() => (event === 'signalled' ? 'new' : 'job_cancelled')))
         expect(effects.sort()).toEqual(

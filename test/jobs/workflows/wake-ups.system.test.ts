@@ -7,7 +7,7 @@ import { inSqlite, startNode } from '../../support/nodes.ts'
 const WAIT = { timeout: 60_000 }
 
 async function started(settings: mpreg.SettingsInput) {
-  const node = await startNode({ ...settings, defaults: '0.7' })
+  const node = await startNode(settings)
   const calls: string[] = []
   const work = (run: mpreg.EventRunContext) => {
     calls.push(run.id)

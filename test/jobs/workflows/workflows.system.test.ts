@@ -8,6 +8,7 @@ import {
   isPostgresNeeded,
   type PostgresServer,
 } from '../../node/storage/postgres-server.ts'
+import { sampled } from '../../support/sampled.ts'
 import { startQueueNode } from '../queue/start-queue-node.ts'
 import { reopening, signalWhileClosed } from './ending-promises.ts'
 import { connectForEachTest, define, suspended } from './flows.ts'
@@ -56,7 +57,7 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
     })
   })
 
-  it('give slots as the model does', () => checkSlots(inPostgres(server.url), 1))
+  it('give slots as the model does', () => checkSlots(inPostgres(server.url), 1, sampled(80)))
 
   it('have a place of their own in the line, also if startOrSignal has begun them', async () => {
     const [ada] = nodes
@@ -185,37 +186,31 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
     expect((await transaction.query('SELECT FROM mpreg.pending_signal')).rows).toEqual([])
   })
 
-  it.each([
-    [null, true],
-    ['0.6', false],
-  ] as const)(
-    'that have failed keep the signal of a transaction with defaults %s: %s',
-    async (defaults, isKept) => {
-      const [ada] = nodes
-      const transaction = await openDatabase()
-      let isDown = true
-      await using _ = ada.workflow(
-        'approved',
-        async (run) => {
-          await run.step('reserve', () => isDown && Promise.reject(new Error('down')), {
-            retries: 0,
-          })
-          return (await run.waitFor('approval', { timeoutMs: isKept ? 30_000 : 0 })) ?? false
-        },
-        { onError() {} },
-      )
-      const { id } = await ada.workflows.start('approved', null)
-      await using client = await connect({ url: ada.url, defaults })
-      const run = client.workflows.get('approved', id)
-      await expect(run.result()).rejects.toThrow('down')
-      await transaction.query('BEGIN')
-      expect(await run.signal('approval', true, { transaction })).toBe(isKept)
-      await transaction.query('COMMIT')
-      isDown = false
-      await run.retry()
-      expect(await run.result()).toBe(isKept)
-    },
-  )
+  it('that have failed refuse the signal of a transaction', async () => {
+    const [ada] = nodes
+    const transaction = await openDatabase()
+    let isDown = true
+    await using _ = ada.workflow(
+      'approved',
+      async (run) => {
+        await run.step('reserve', () => isDown && Promise.reject(new Error('down')), {
+          retries: 0,
+        })
+        return (await run.waitFor('approval', { timeoutMs: 0 })) ?? false
+      },
+      { onError() {} },
+    )
+    const { id } = await ada.workflows.start('approved', null)
+    await using client = await connect(ada.url)
+    const run = client.workflows.get('approved', id)
+    await expect(run.result()).rejects.toThrow('down')
+    await transaction.query('BEGIN')
+    expect(await run.signal('approval', true, { transaction })).toBe(false)
+    await transaction.query('COMMIT')
+    isDown = false
+    await run.retry()
+    expect(await run.result()).toBe(false)
+  })
 
   it('go on while a transaction that has signalled them is open', async () => {
     const [ada] = nodes

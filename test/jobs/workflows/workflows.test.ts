@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect, createNode, type Node, type SettingsInput } from '../../../src/index.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { startPair, stopAll } from '../queue/job-nodes.ts'
 import { suspended } from './flows.ts'
 import { workflowPromises } from './promises.ts'
@@ -17,7 +18,10 @@ describe('workflows in memory', () => {
     nodes = await startPair(() => ({}))
   })
   afterAll(() => stopAll(nodes))
-  workflowPromises(() => nodes)
+  describe('keep the promises', () => {
+    sampleTests()
+    workflowPromises(() => nodes)
+  })
 
   it('take no signal from a token that may only submit jobs', async () => {
     const node = await createNode({

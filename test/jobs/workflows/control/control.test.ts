@@ -1,19 +1,22 @@
 /** Forks and the control of schedules in the simulator. fork-promises.ts has single cases. */
 import { describe, expect, it } from 'vitest'
+import { sampleOf } from '../../../support/sampled.ts'
 import { simulated } from '../generated/worlds.ts'
 import { setUp } from '../sim-world.ts'
 import { checkForks } from './generated-forks.ts'
 import { checkSchedule } from './schedule-model.ts'
 
+const SEEDS = sampleOf([1, 2, 3, 4])
+
 it('forks of generated programs end as the interpreter does', async () => {
   let forks = 0
-  for (let seed = 1; seed <= 4; seed++) forks += await checkForks(simulated, seed)
-  expect(forks).toBeGreaterThan(10)
+  for (const seed of SEEDS) forks += await checkForks(simulated, seed)
+  expect(forks).toBeGreaterThan(2.5 * SEEDS.length)
 })
 
 describe('a schedule', () => {
   it('is paused, triggered and backfilled as the model is', async () => {
-    for (let seed = 1; seed <= 4; seed++) await checkSchedule(simulated, { seed, operations: 40 })
+    for (const seed of SEEDS) await checkSchedule(simulated, { seed, operations: 40 })
   })
 
   async function hourly(queue = {}, options = {}) {

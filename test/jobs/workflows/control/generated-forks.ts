@@ -18,7 +18,7 @@ import { Judge } from '../generated/judge.ts'
 import { Observations } from '../generated/observations.ts'
 import type { Work } from '../generated/programs.ts'
 import { printProgram } from '../generated/source.ts'
-import { perform, startWorker, workflowOf } from '../generated/workers.ts'
+import { perform, startWorker, WORKFLOW } from '../generated/workers.ts'
 import { type OpenWorld, pause, type World } from '../generated/worlds.ts'
 
 const POLL_MS = 150
@@ -30,7 +30,7 @@ export async function checkForks(open: OpenWorld, seed: number): Promise<number>
   const features = (['inner-steps', 'versions', 'stragglers', 'checkpoints'] as const).filter(
     (_, at) => (seed >> at) % 2 === 1,
   )
-  const { programs } = generateCase(seed, 20, { isReleased: false, features })
+  const { programs } = generateCase(seed, 20, { features })
   const trial = new ForkTrial(world, seed)
   try {
     return await world.settle(trial.play(programs))
@@ -49,7 +49,7 @@ class ForkTrial {
   #signals = 0
 
   constructor(world: World, seed: number) {
-    const options = { index: 0, release: 2, modes: [false, true], limit: undefined }
+    const options = { index: 0, release: 2, limit: undefined }
     const worker = startWorker(world, this.#observations, options)
     this.#world = world
     this.#seed = seed
@@ -79,12 +79,13 @@ class ForkTrial {
   }
 
   /** Resolves with the number of copied steps. */
-  async #playOne({ number, part, unwinds }: Program): Promise<number> {
+  async #playOne({ number, part }: Program): Promise<number> {
     const random: Random = createSeededRandom(100 * this.#seed + number, () => 0)
     const { workflows } = this.client
-    const name = workflowOf(unwinds)
     const path = `${number}`
-    const run = await workflows.start(name, JSON.stringify({ part, path }), { id: `run-${number}` })
+    const run = await workflows.start(WORKFLOW, JSON.stringify({ part, path }), {
+      id: `run-${number}`,
+    })
     const original = this.#finish(run)
     const fate = random.pick(['ends', 'ends', 'is open', 'is cancelled'])
     await (fate === 'ends' ? original : pause(this.#world.env, random.int(1_000)))
@@ -100,7 +101,8 @@ class ForkTrial {
     const seen = this.#observations.of(id).generation(before.generation)
     for (const record of before.records) seen.begunMs.set(record.name, Number.NaN)
     const options = { id, copySignals: random.next() < 0.5 }
-    const fork = from && (await workflows.fork(name, run.id, { from, ...options }).catch(ifRefused))
+    const fork =
+      from && (await workflows.fork(WORKFLOW, run.id, { from, ...options }).catch(ifRefused))
     await original
     if (!fork) return 0
     const { records } = await this.#history(fork)
@@ -136,8 +138,7 @@ class ForkTrial {
     const history = await this.#history(run)
     if (seen.beginning === undefined) return !isOpenJob(status.state)
     const { input, workflow } = seen.beginning
-    const unwinds = workflow === workflowOf(true)
-    const more = { part: input.part, unwinds, isRemoved: false, mayHaveLost: () => false }
+    const more = { part: input.part, isRemoved: false, mayHaveLost: () => false }
     const judge = new Judge({ ...history, ...more, status, seen })
     await judge.follow()
     if (!isOpenJob(status.state)) {

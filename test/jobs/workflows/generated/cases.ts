@@ -6,7 +6,8 @@ import { printProgram } from './source.ts'
 
 export interface Program {
   readonly part: Part
-  readonly unwinds: boolean
+  /** Whether a cancellation ends the run at once, without its cleanup. */
+  readonly isForced: boolean
   /** What is done to the run, and how long after its start. */
   readonly events: readonly { readonly atMs: number; readonly signal?: string }[]
   /** It stays the same when the case shrinks, because the ids of children contain it. */
@@ -135,14 +136,14 @@ function generateProgram(random: Random, grammar: Grammar, number: number): Prog
     ...at(),
     signal: pick(random, SIGNALS),
   }))
-  const unwinds = !grammar.isReleased && random.next() < 0.6
-  const cancels = random.next() < (unwinds ? 0.5 : 0.15) ? [at()] : []
+  const isForced = random.next() >= 0.6
+  const cancels = random.next() < (isForced ? 0.15 : 0.5) ? [at()] : []
   const key = has('slots') && random.next() < 0.9 ? `key-${random.int(3)}` : undefined
   const startMs = has('versions') || has('rolling-removal') ? random.int(2_500) : 0
-  const common = { number, startMs, key, unwinds, events: [...signals, ...cancels] }
+  const common = { number, startMs, key, isForced, events: [...signals, ...cancels] }
   const writer = new PartWriter(random, grammar)
-  // A run that has cleaned up cannot continue, so only the others are retried.
-  const retried = () => ({ unwinds: false, isRetried: true, events: [at()] })
+  // A run that has cleaned up cannot continue, so one that is retried is cancelled by force.
+  const retried = () => ({ isForced: true, isRetried: true, events: [at()] })
   if (has('draining') && random.next() < 0.5) {
     const gap = () => random.int(pick(random, [1, 10, 100, 600]))
     const gapsMs = Array.from({ length: 2 + random.int(8) }, gap)
@@ -155,7 +156,7 @@ function generateProgram(random: Random, grammar: Grammar, number: number): Prog
   return {
     ...common,
     part: writer.any({ path: `${number}`, key }),
-    ...(unwinds && number % 3 === 0 && { isCancelledLast: true }),
+    ...(!isForced && number % 3 === 0 && { isCancelledLast: true }),
     ...(has('requests') && { requests: Array.from({ length: random.int(5) }, request) }),
     ...(has('deadlines') && random.next() < 0.7 && { timeoutMs: 1 + at().atMs }),
   }
@@ -187,11 +188,8 @@ export function* smallerCases(given: Case): Generator<Case> {
 }
 
 export function printCase({ faults, features, limit, programs, seed }: Case): string {
-  const lines = programs.flatMap(({ events, number, part, startMs, unwinds, ...others }) => {
-    const options = {
-      cancellation: unwinds ? 'unwind' : undefined,
-      queue: limit && { maxOpenPerKey: limit },
-    }
+  const lines = programs.flatMap(({ events, number, part, startMs, ...others }) => {
+    const options = { queue: limit && { maxOpenPerKey: limit } }
     return [
       `// run-${number} starts after ${startMs} ms: ${JSON.stringify(others)}`,
       `node.workflow('generated', ${printProgram(part)}, ${JSON.stringify(options)})`,

@@ -8,7 +8,6 @@
  *   --mix A,B        These features take turns as they do in the tests.
  *   --storage NAME   The cases run in real time, on `sqlite` or `postgres`.
  *   --browser        The workers run the bundle for browsers, without an async context.
- *   --released       The programs keep to the steps of release 0.4.0.
  *   --rule TEXT      Only the first violation of this rule is shrunk, and not that of each rule.
  *   --no-shrink      Nothing is shrunk.
  */
@@ -30,7 +29,7 @@ export async function checkSeed(
   seed: number,
   programs = CASE_SIZE,
 ): Promise<void> {
-  const given = generateCase(seed, programs, { isReleased: false, features: featuresOf(seed) })
+  const given = generateCase(seed, programs, { features: featuresOf(seed) })
   const [violation] = await runCase(open, given)
   if (violation === undefined) return
   // On a real storage, shrinking takes minutes, and may outlast the test's time limit.
@@ -82,21 +81,19 @@ if (import.meta.main) {
       mix: { type: 'string' },
       storage: { type: 'string', default: 'simulated' },
       browser: { type: 'boolean', default: false },
-      released: { type: 'boolean', default: false },
       shrink: { type: 'boolean', default: true },
       rule: { type: 'string' },
     },
   })
   const [from = 1, to = from] = values.seeds.split('-').map(Number)
-  const all = values.released ? [] : FEATURES
-  const mix = values.mix === undefined ? all : parseFeatures(values.mix)
+  const mix = values.mix === undefined ? FEATURES : parseFeatures(values.mix)
   const exact = values.features === undefined ? undefined : parseFeatures(values.features)
   await using storage = await openStorage(values.storage)
   const open = values.browser ? await withBrowserWorkers(storage.open) : storage.open
   const counts = new Map<string, number>()
   for (let seed = from; seed <= to; seed++) {
     const features = exact ?? featuresOf(seed, mix)
-    const given = generateCase(seed, CASE_SIZE, { isReleased: values.released, features })
+    const given = generateCase(seed, CASE_SIZE, { features })
     for (const violation of await runCase(open, given)) {
       const { message, rule } = violation
       const count = (counts.get(rule) ?? 0) + 1

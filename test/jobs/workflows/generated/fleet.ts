@@ -132,16 +132,14 @@ export class Fleet {
   }
 
   #start(index: number, wanted: number): GeneratedWorker {
-    const { limit, programs } = this.#case
+    const { limit } = this.#case
     // The calls of `patched` may be removed only if no run is on an old path.
     this.isRemoved ||= wanted === 3 && !this.#hasOldRun()
     const release = this.isRemoved ? wanted : Math.min(wanted, 2)
-    const modes = [...new Set(programs.map(({ unwinds }) => unwinds))]
     const { startWorker: start } = { startWorker, ...this.#world.browserBundle }
     const worker = start(this.#world, this.#observations, {
       index,
       limit,
-      modes,
       release,
       hooks: this.hooks,
     })

@@ -42,7 +42,6 @@ interface Task extends Work {
 }
 
 export interface Setting {
-  readonly unwinds: boolean
   readonly generation: number
   /** Whether the run takes the new path of a change. */
   isPatched(change: string): boolean
@@ -51,20 +50,16 @@ export interface Setting {
 const CANCELLED = Object.assign(new Error('cancelled'), { code: 'cancelled' })
 
 export class Interpreter {
-  /** The names of all steps that the function has begun. */
-  readonly begun = new Set<string>()
   readonly open = new Map<string, OpenStep>()
   ending: Outcome | undefined
   isCancelled = false
-  readonly #unwinds: boolean
   readonly #isPatched: Setting['isPatched']
   readonly #branches: Branch[] = []
   readonly #root = this.#branch(undefined)
   /** The races and shields that have not settled. Each returns true when it settles. */
   readonly #groups = new Map<Branch, () => boolean>()
 
-  constructor(program: Part, { generation, isPatched, unwinds }: Setting) {
-    this.#unwinds = unwinds
+  constructor(program: Part, { generation, isPatched }: Setting) {
     this.#isPatched = isPatched
     const library = {
       self: '',
@@ -105,14 +100,9 @@ export class Interpreter {
     this.#cancel(this.#root)
   }
 
-  /** By default, the steps of the function itself are left alone when it ends. */
   #end(ending: Outcome): void {
     this.ending = ending
     this.#root.hasEnded = true
-    this.#root.isClosed = !this.#unwinds
-    for (const [name, step] of this.open)
-      if (!this.#unwinds && step.branch === this.#root && step.kind !== 'child')
-        this.open.delete(name)
     this.#cancel(this.#root)
   }
 
@@ -154,9 +144,7 @@ export class Interpreter {
   #run(branch: Branch) {
     const begin = (given: string, step: Omit<OpenStep, 'branch' | 'isCancelled' | 'settled'>) =>
       this.#begin(branch, (settled) => {
-        const name = given.toWellFormed()
-        this.begun.add(name)
-        this.open.set(name, { ...step, branch, settled, isCancelled: false })
+        this.open.set(given.toWellFormed(), { ...step, branch, settled, isCancelled: false })
       })
     return {
       id: '',
@@ -199,7 +187,7 @@ export class Interpreter {
     const settled = Promise.withResolvers()
     settled.promise.catch(() => {})
     if (!branch.isClosed) open(settled)
-    else if (branch !== this.#root) settled.reject(CANCELLED)
+    else settled.reject(CANCELLED)
     return settled.promise
   }
 

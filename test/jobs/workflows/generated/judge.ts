@@ -12,7 +12,8 @@ import { Violation } from './violation.ts'
 
 export interface Evidence {
   readonly part: Part
-  readonly unwinds: boolean
+  /** Whether a cancellation ends the run at once, without its cleanup. */
+  readonly isForced?: boolean | undefined
   readonly status: JobStatus
   /** The generation to which the records belong. */
   readonly generation: number
@@ -38,7 +39,7 @@ export class Judge {
 
   /** @throws {Violation} If the run has had effects on both paths of a change. */
   constructor(evidence: Evidence) {
-    const { generation, isRemoved, part, records, seen, status, unwinds } = evidence
+    const { generation, isRemoved, part, records, seen, status } = evidence
     this.#evidence = evidence
     this.#seen = seen.generation(generation)
     for (const earlier of seen.generations.values()) pathsTaken(part, earlier, [])
@@ -53,7 +54,7 @@ export class Judge {
     // A path without steps leaves no trace except for the answer of `patched`.
     const isPatched = (change: string) =>
       taken.get(change) ?? (isNoted('patch', change) || (isRemoved && !isDenied(change)))
-    this.#model = new Interpreter(part, { generation, isPatched, unwinds })
+    this.#model = new Interpreter(part, { generation, isPatched })
   }
 
   /** @throws {Violation} If the function in one process could not have seen these outcomes. */
@@ -98,12 +99,12 @@ export class Judge {
 
   /** @throws {Violation} If the run has not ended as the interpreter does. */
   checkEnding(): void {
-    const { seen, status, unwinds } = this.#evidence
+    const { isForced, seen, status } = this.#evidence
     const { ending, isCancelled } = this.#model
     const isCutShort = status.state === 'cancelled' && !isCancelled
     const isAsked = seen.isCancelAsked && seen.retriedMs === undefined
     if (isCutShort && !isAsked) throw new Violation('wrong ending', 'it was cancelled')
-    if (isCutShort && unwinds && this.#seen.attempts.length > 0)
+    if (isCutShort && !isForced && this.#seen.attempts.length > 0)
       throw new Violation('no cleanup', 'it was cancelled at once although a step had begun')
     if (isCutShort) return
     const isPromised = seen.cancelledMs !== undefined && seen.retriedMs === undefined
@@ -132,7 +133,7 @@ export class Judge {
   }
 
   #checkSteps({ attempts, jobs, storedMs }: GenerationObservations): void {
-    const { mayHaveLost, records, seen, unwinds } = this.#evidence
+    const { isForced, mayHaveLost, records, seen } = this.#evidence
     const { cancelledMs = Number.NaN, retriedMs = Number.POSITIVE_INFINITY } = seen
     const reset = records.filter((record) => this.#isReset(record)).map(({ name }) => name)
     const notes = records.flatMap(({ note }) => note ?? [])
@@ -140,7 +141,7 @@ export class Judge {
       if (ids.size > 1) throw new Violation('job submitted twice', step)
     for (const [at, one] of attempts.entries()) {
       const { attempt, startedMs, step, worker } = one
-      if (!unwinds && startedMs > cancelledMs + TRUSTED_MS && startedMs < retriedMs)
+      if (isForced && startedMs > cancelledMs + TRUSTED_MS && startedMs < retriedMs)
         throw new Violation('step after cancel', step)
       if (!mayHaveLost(one)) checkCheckpoint(one, attempts)
       if (reset.includes(step)) continue
@@ -189,9 +190,6 @@ export class Judge {
   #apply(record: StepRecord): void {
     const { name, state } = record
     const step = this.#model.open.get(name)
-    // By default, a step that runs when the function ends is still stored.
-    const isLeftOver = this.#model.ending !== undefined && this.#model.begun.has(name)
-    if (step === undefined && isLeftOver) return
     if (step === undefined)
       throw new Violation('impossible step', `${name} is ${state}; open are ${this.openSteps}`)
     if (state === 'waiting') return

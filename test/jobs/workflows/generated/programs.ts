@@ -62,12 +62,7 @@ export type Part = { readonly name: string } & (
   | { readonly kind: (typeof GROUPS)[number]; readonly parts: readonly Part[] }
 )
 
-/** The kinds of part that release 0.4.0 lacks. */
-const NEW_KINDS = ['now', 'uuid', 'child', 'shield', 'branches', 'patched']
-
 export interface Grammar {
-  /** Whether to use only what release 0.4.0 offers. */
-  readonly isReleased: boolean
   readonly features: readonly Feature[]
 }
 
@@ -125,7 +120,7 @@ export class PartWriter {
       return this.#answer(name, depth, family)
     if (depth === 0 || this.#chance(0.2)) return this.#leaf(name, family)
     const others = ['sequence', 'branches', 'loop', 'child', 'shield'] as const
-    const kind = this.#kind([...GROUPS, ...PAIRS, ...others])
+    const kind = this.#pick([...GROUPS, ...PAIRS, ...others])
     const inner = () => this.#part(depth - 1, family)
     if (kind === 'child') return this.#child(name, depth, family)
     if (kind === 'loop' || kind === 'shield') return { kind, name, parts: [inner()] }
@@ -138,13 +133,13 @@ export class PartWriter {
     if (this.#has('inner-steps') && this.#chance(0.3)) return this.#outer(name, 2)
     const common = ['step', 'step', 'step', 'step', 'job', 'job', 'sleep', 'wait', 'wait'] as const
     const rare = ['helpers', 'helpers', 'call', 'throw', 'now', 'uuid'] as const
-    const kind = this.#kind([...common, ...common, ...rare])
+    const kind = this.#pick([...common, ...common, ...rare])
     if (kind === 'step') return this.#step(name)
     if (kind === 'job') return { kind, name, work: this.#work(), queue: this.#pick(QUEUES) }
     if (kind === 'sleep') return this.#sleep(name)
     if (kind === 'helpers') return { kind, name, count: this.#pick([1, 30, 70, 500]) }
     if (kind !== 'wait') return { kind, name }
-    const count = this.#grammar.isReleased ? 1 : this.#pick([1, 1, 2])
+    const count = this.#pick([1, 1, 2])
     const signals = this.#random.sample(SIGNALS, count)
     // No signals are sent to children.
     const hasTimeout = path.includes('.') || this.#chance(0.5)
@@ -262,11 +257,6 @@ export class PartWriter {
 
   #duration(): number {
     return this.#pick([0, 0, 5, 60, 150, 400, 1_200])
-  }
-
-  #kind<const T extends string>(kinds: readonly T[]): T {
-    const { isReleased } = this.#grammar
-    return this.#pick(kinds.filter((kind) => !(isReleased && NEW_KINDS.includes(kind))))
   }
 
   #has(feature: Feature): boolean {

@@ -17,7 +17,7 @@ import { type Child, EVENT, REQUEST, type Work } from './programs.ts'
 import { checkAnswers, checkOutput, checkReply, type Reply, slotViolations } from './promises.ts'
 import { type Input, inputOfChild } from './source.ts'
 import { Violation } from './violation.ts'
-import { perform, VISIBILITY_SECONDS, workflowOf } from './workers.ts'
+import { perform, VISIBILITY_SECONDS, WORKFLOW } from './workers.ts'
 import { type OpenWorld, pause, type World } from './worlds.ts'
 
 /** A run hangs if no step ends for this long. A merge may hold its queue for half of that. */
@@ -26,7 +26,7 @@ const PATIENCE_MS = 180_000
 const NOTICED_MS = 60_000
 const POLL_MS = { first: 250, last: 4_000 }
 
-type Judged = Pick<Program, 'part' | 'timeoutMs' | 'unwinds'>
+type Judged = Pick<Program, 'isForced' | 'part' | 'timeoutMs'>
 
 /** Resolves with the violations, each with the id of its run. */
 export async function runCase(open: OpenWorld, given: Case): Promise<Violation[]> {
@@ -133,21 +133,21 @@ class Trial {
 
   async #play(program: Program): Promise<void> {
     const { env } = this.#world
-    const { key, number, part, requests = [], startMs, timeoutMs, unwinds } = program
+    const { key, number, part, requests = [], startMs, timeoutMs } = program
     if (startMs > 0) await pause(env, startMs)
     const input = JSON.stringify({ part, key, path: `${number}` } satisfies Input)
-    const run = await this.#start(unwinds, input, `run-${number}`, timeoutMs)
+    const run = await this.#start(input, `run-${number}`, timeoutMs)
     const seen = this.#observations.of(run.id)
     seen.startedMs = env.clock.monotonic()
-    if (program.isCancelledLast) seen.onCompletion = () => this.#cancel(run)
+    if (program.isCancelledLast) seen.onCompletion = () => this.#cancel(run, program)
     const events = program.events.map(async ({ atMs, signal }) => {
       await pause(env, atMs)
-      await (signal === undefined ? this.#cancel(run) : this.#signal(run, signal))
+      await (signal === undefined ? this.#cancel(run, program) : this.#signal(run, signal))
     })
     seen.isCancelAsked ||= timeoutMs !== undefined
     for (const { atMs, isBad } of requests)
       events.push(pause(env, atMs).then(() => this.#request(run, isBad)))
-    const adopted = descendantsIn(part).map((child) => this.#startAdopted(child, unwinds))
+    const adopted = descendantsIn(part).map((child) => this.#startAdopted(child))
     let [status] = await Promise.all([this.#followWithSender(run, program), ...events, ...adopted])
     if (program.isRetried && status.state !== 'completed') {
       if (program.sender !== undefined) await this.#signal(run, EVENT)
@@ -161,21 +161,19 @@ class Trial {
     if (status.state === 'completed') await checkOutput(run, seen)
   }
 
-  #start(unwinds: boolean, input: string, id: string, timeoutMs?: number): Promise<RunHandle> {
+  #start(input: string, id: string, timeoutMs?: number): Promise<RunHandle> {
     const { key: fairKey, path } = JSON.parse(input) as Input
     noteFirst(this.#observations.askedMs, path, this.#world.env.clock.monotonic())
     const { workflows } = this.#clients[1]
-    return this.#persist(() =>
-      workflows.start(workflowOf(unwinds), input, { id, fairKey, timeoutMs }),
-    )
+    return this.#persist(() => workflows.start(WORKFLOW, input, { id, fairKey, timeoutMs }))
   }
 
   /** Starts the run that a parent asks for by its id, unless the parent has been faster. */
-  async #startAdopted(child: Child, unwinds: boolean): Promise<void> {
+  async #startAdopted(child: Child): Promise<void> {
     if (child.id === undefined) return
     await pause(this.#world.env, child.startMs ?? 0)
-    const run = await this.#start(unwinds, inputOfChild(child), child.id)
-    await this.#followChild(run, { part: child.parts[0], unwinds })
+    const run = await this.#start(inputOfChild(child), child.id)
+    await this.#followChild(run, { part: child.parts[0] })
   }
 
   async #followWithSender(run: RunHandle, program: Program): Promise<JobStatus> {
@@ -242,10 +240,10 @@ class Trial {
       throw new Violation('timed out early', `after ${tookMs} of ${timeoutMs} ms`)
   }
 
-  async #cancel(run: RunHandle): Promise<void> {
+  async #cancel(run: RunHandle, { isForced }: Judged): Promise<void> {
     const seen = this.#observations.of(run.id)
     seen.isCancelAsked = true
-    if (await this.#persist(() => run.cancel()))
+    if (await this.#persist(() => run.cancel(undefined, { force: isForced })))
       seen.cancelledMs = this.#world.env.clock.monotonic()
   }
 
@@ -301,20 +299,20 @@ class Trial {
   }
 
   /** A run that hangs may only be waiting for a child that does. */
-  async #blameChildren(records: readonly StepRecord[], { part, unwinds }: Judged): Promise<void> {
+  async #blameChildren(records: readonly StepRecord[], { part }: Judged): Promise<void> {
     const latest = new Map(records.map((record) => [record.name, record]))
     for (const { is_submitted: isSubmitted, job, name, state } of latest.values()) {
       const child = placeOf(part, name)?.part
       if (child?.kind !== 'child' || state !== 'waiting' || !isSubmitted || !job) continue
-      const run = this.#clients[1].workflows.get(workflowOf(unwinds), job.job_id)
-      await this.#followChild(run, { part: child.parts[0], unwinds })
+      const run = this.#clients[1].workflows.get(WORKFLOW, job.job_id)
+      await this.#followChild(run, { part: child.parts[0] })
     }
   }
 
   /** A job whose step was cancelled has ended. Each child is judged like any other run. */
   async #checkJobs(
     records: readonly StepRecord[],
-    { part, unwinds }: Judged,
+    { isForced, part }: Judged,
     { state }: JobStatus,
   ): Promise<void> {
     const [, client] = this.#clients
@@ -325,7 +323,8 @@ class Trial {
       // A run with an id may have been started after its step was cancelled, and is judged there.
       if (job === undefined || child?.id !== undefined) continue
       const status = await this.#persist(() => client.job(job.queue_name, job.job_id).status())
-      const isEnded = isCancelled === true || unwinds || (child && state !== 'cancelled')
+      // The jobs of a run that was ended by force are cancelled only afterwards.
+      const isEnded = isCancelled === true || !isForced || state !== 'cancelled'
       const isMerging = this.#world.isApart && status.state === 'waiting'
       if (isEnded && !child?.detached && isOpenJob(status.state) && !isMerging)
         throw new Violation('job left running', `${name} is ${status.state}`)
@@ -334,8 +333,8 @@ class Trial {
       // During a merge, a child that was cancelled before its submission seems to be waiting.
       const mayBeUnknown = status.state === 'unknown' || (isMerging && isCancelled === true)
       if (child === undefined || isSkipped || mayBeUnknown) continue
-      const run = client.workflows.get(workflowOf(unwinds), job.job_id)
-      await this.#followChild(run, { part: child.parts[0], unwinds })
+      const run = client.workflows.get(WORKFLOW, job.job_id)
+      await this.#followChild(run, { part: child.parts[0] })
     }
   }
 
@@ -346,7 +345,7 @@ class Trial {
     return status
   }
 
-  /** During a merge, an older release may answer from a queue that does not have the run. */
+  /** During a merge, the answer may come from a queue that does not have the run. */
   async #historyOf({ id, queue }: RunHandle, { state }: JobStatus) {
     const kwargs = { queue_name: queue, job_id: id }
     const [, client] = this.#clients

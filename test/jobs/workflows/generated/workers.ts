@@ -1,6 +1,6 @@
 /** Starts the workers of generated programs, and notes what the programs do. */
 
-import type { RunContext, Step, WorkflowWorker } from '../../../../src/index.ts'
+import type { RunContext, Step } from '../../../../src/index.ts'
 import type { StepRecord } from '../../../../src/jobs/wire/index.ts'
 import { FaultyClient } from './faulty-client.ts'
 import type { HookWatch } from './hook-watch.ts'
@@ -11,7 +11,7 @@ import { pause, type World } from './worlds.ts'
 
 export const VISIBILITY_SECONDS = 6
 
-export const workflowOf = (unwinds: boolean) => (unwinds ? 'unwinding' : 'plain')
+export const WORKFLOW = 'generated'
 
 export interface GeneratedWorker {
   readonly client: FaultyClient
@@ -23,7 +23,6 @@ export interface GeneratedWorker {
 export interface WorkerOptions {
   readonly index: number
   readonly release: number
-  readonly modes: readonly boolean[]
   readonly limit: number | undefined
   readonly hooks?: HookWatch | undefined
 }
@@ -31,11 +30,9 @@ export interface WorkerOptions {
 export function startWorker(
   world: World,
   observations: Observations,
-  { hooks, index, limit, modes, release }: WorkerOptions,
+  { hooks, index, limit, release }: WorkerOptions,
 ): GeneratedWorker {
   const client = new FaultyClient(world, index)
-  // The other flags of that release would change what the programs mean.
-  Object.assign(client.flags, { cancelsReturnedRuns: true })
   client.beforeCompletion = (id) => observations.of(id).onCompletion?.()
   hooks?.watch(client)
   const now = world.env.clock.monotonic
@@ -53,62 +50,52 @@ export function startWorker(
     }
   }
 
-  const workers = modes.map((unwinds): WorkflowWorker => {
-    const self = workflowOf(unwinds)
-    const define = (run: RunContext, text: string) => {
-      const input = JSON.parse(text) as Input
-      const { generation = 0, part } = input
-      const seen = observations.of(run.id)
-      hooks?.begins(run.id)
-      seen.beginning ??= { workflow: self, input, atMs: now() }
-      const work =
-        (given: Work, branch?: unknown, inside?: Inside) => async (step: Step, name: string) => {
-          if (!client.isAlive) return new Promise(() => {})
-          const attempt: Attempt = {
-            step: name,
-            attempt: step.attempt,
-            work: given,
-            worker: client,
-            startedMs: now(),
-          }
-          seen.generation(generation).attempts.push(attempt)
-          try {
-            if (given.writes) await step.output.write(chunkOf(generation, attempt))
-            if (given.saves) await save(step as never, attempt, observations)
-            if (inside === undefined) return await perform(client, given, step)
-            attempt.isWaiting = true
-            const value = await inside(branch)
-            attempt.isWaiting = false
-            await perform(client, given, step)
-            return [value]
-          } finally {
-            attempt.endedMs = now()
-          }
+  const define = (run: RunContext, text: string) => {
+    const input = JSON.parse(text) as Input
+    const { generation = 0, part } = input
+    const seen = observations.of(run.id)
+    hooks?.begins(run.id)
+    seen.beginning ??= { workflow: WORKFLOW, input, atMs: now() }
+    const work =
+      (given: Work, branch?: unknown, inside?: Inside) => async (step: Step, name: string) => {
+        if (!client.isAlive) return new Promise(() => {})
+        const attempt: Attempt = {
+          step: name,
+          attempt: step.attempt,
+          work: given,
+          worker: client,
+          startedMs: now(),
         }
-      const next = JSON.stringify({ ...input, generation: generation + 1 })
-      const started = (promise: unknown) => promise
-      const library = { self, release, generation, next, work, started }
-      return compile(part)(observed(run, { observations, generation, now, hooks }), library)
-    }
-    return client.workflow(self, define, {
-      concurrency: 100,
-      queue: {
-        defaultVisibilityTimeoutSeconds: VISIBILITY_SECONDS,
-        ...(limit && { maxOpenPerKey: limit }),
-      },
-      onError() {},
-      ...(unwinds && { cancellation: 'unwind' }),
-    })
-  })
-  const ready = Promise.all(workers.map((worker) => worker.ready))
-  // A worker that is stopped before its queue is declared never becomes ready.
-  ready.catch(() => {})
-  return {
-    client,
-    release,
-    ready,
-    stop: () => Promise.all(workers.map((worker) => worker.stop())),
+        seen.generation(generation).attempts.push(attempt)
+        try {
+          if (given.writes) await step.output.write(chunkOf(generation, attempt))
+          if (given.saves) await save(step as never, attempt, observations)
+          if (inside === undefined) return await perform(client, given, step)
+          attempt.isWaiting = true
+          const value = await inside(branch)
+          attempt.isWaiting = false
+          await perform(client, given, step)
+          return [value]
+        } finally {
+          attempt.endedMs = now()
+        }
+      }
+    const next = JSON.stringify({ ...input, generation: generation + 1 })
+    const started = (promise: unknown) => promise
+    const library = { self: WORKFLOW, release, generation, next, work, started }
+    return compile(part)(observed(run, { observations, generation, now, hooks }), library)
   }
+  const worker = client.workflow(WORKFLOW, define, {
+    concurrency: 100,
+    queue: {
+      defaultVisibilityTimeoutSeconds: VISIBILITY_SECONDS,
+      ...(limit && { maxOpenPerKey: limit }),
+    },
+    onError() {},
+  })
+  // A worker that is stopped before its queue is declared never becomes ready.
+  worker.ready.catch(() => {})
+  return { client, release, ready: worker.ready, stop: () => worker.stop() }
 }
 
 async function save(

@@ -39,7 +39,6 @@ export interface WorldOptions {
   readonly canStall?: boolean
   /** Simulated nodes then have no storage, and must not be restarted. */
   readonly isVolatile?: boolean
-  readonly defaults?: '0.7'
   readonly encryption?: EncryptionOptions
   /** Returns the function of another release, if a real node is to run that. */
   readonly releaseOf?: (index: number) => typeof createNode | undefined
@@ -68,7 +67,6 @@ export const simulated: OpenWorld = async (seed, isApart, options) => {
     encryption: options?.encryption,
     disks: true,
     settings: (index) => ({
-      defaults: options?.defaults,
       ...(index === 2 && { peers: [] }),
       ...(index < 2 && !options?.isVolatile && { persistenceConfig: { mode: 'memory' } }),
     }),

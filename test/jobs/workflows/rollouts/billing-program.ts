@@ -5,13 +5,11 @@
 import { randomUUID } from 'node:crypto'
 import { flushCompileCache } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type * as Mpreg from '../../../../src/index.ts'
+import { createNode, type SettingsInput, type WorkflowRun } from '../../../../src/index.ts'
 import { print } from '../print-line.ts'
 
 export interface Setup {
-  /** The URL of the package's entry point. */
-  readonly entry: string
-  readonly settings: Mpreg.SettingsInput
+  readonly settings: SettingsInput
   readonly version: 1 | 2
 }
 
@@ -44,10 +42,9 @@ export interface TickEvent {
 
 const STEP_MS = 100
 const SLEEP_MS = 300
-const { entry, settings, version }: Setup = JSON.parse(process.env.SETUP ?? '')
-const { createNode }: typeof Mpreg = await import(entry)
+const { settings, version }: Setup = JSON.parse(process.env.SETUP ?? '')
 
-async function bill(run: Mpreg.WorkflowRun, input: Subscription) {
+async function bill(run: WorkflowRun, input: Subscription) {
   const { gate, lastMonth, month } = input
   async function perform(step: string): Promise<void> {
     function report(what: StepEvent['what'], result: string, idempotencyKey?: string): void {

@@ -7,7 +7,6 @@ import { startReplica } from '../replica-process.ts'
 import type { Setup, StepEvent, TickEvent } from './billing-program.ts'
 
 export interface FleetOptions {
-  readonly entry: string
   readonly databaseUrl: string
   readonly ports: readonly number[]
   /** How long a replica may take to stop before it is killed. */
@@ -38,7 +37,7 @@ export class Fleet implements AsyncDisposable {
 
   /** Stops the replica on this port if there is one, and starts this version in its place. */
   async deploy(port: number, version: Setup['version']): Promise<void> {
-    const { databaseUrl, entry, graceMs } = this.#options
+    const { databaseUrl, graceMs } = this.#options
     const before = this.#serving.get(port)?.process
     this.#serving.delete(port)
     if (before !== undefined) {
@@ -54,7 +53,7 @@ export class Fleet implements AsyncDisposable {
       monitoringEnabled: false,
       logLevel: 'ERROR',
     } as const
-    const SETUP = JSON.stringify({ entry, settings, version } satisfies Setup)
+    const SETUP = JSON.stringify({ settings, version } satisfies Setup)
     const process = startReplica('rollouts/billing-program.ts', { SETUP }, this.events)
     this.#processes.add(process)
     await process.ready

@@ -1,10 +1,6 @@
-/** With the variable RELEASE, the replicas use that earlier release. 0.5.0 fails this test. */
 import { it } from 'vitest'
 import { isPostgresNeeded } from '../../../node/storage/postgres-server.ts'
-import { buildRelease } from '../../../releases/releases.ts'
 import { billThroughRollouts } from './rollouts.ts'
-
-const { RELEASE } = process.env
 
 it.runIf(isPostgresNeeded)(
   'of 1,000 runs, none is charged twice or stranded by deploys and stalls of up to a minute',
@@ -15,7 +11,6 @@ it.runIf(isPostgresNeeded)(
       stageMs: 15_000,
       longestStallMs: 60_000,
       patienceMs: 120_000,
-      entry: RELEASE === undefined ? undefined : buildRelease(RELEASE).module('index.js'),
     })
     console.log(JSON.stringify(figures))
   },

@@ -19,7 +19,6 @@ interface Size {
   /** How long the runs may take once the last stall has ended. */
   readonly patienceMs: number
   /** The URL of the package that the replicas use. By default it is this checkout. */
-  readonly entry?: string | undefined
 }
 
 const ROLLOUTS = [2, 1, 2] as const
@@ -38,13 +37,13 @@ const STALLED_TEXTS = ['generation', 'sinceMs', 'charge', 'authorize', 'capture'
 
 /** Returns the figures of the trial. */
 export async function billThroughRollouts(size: Size) {
-  const { entry = import.meta.resolve('../../../../src/index.ts'), longestStallMs, runs } = size
+  const { longestStallMs, runs } = size
   const server = await createPostgresServer({ fsync: true })
   onTestFinished(() => server.dispose())
   await server.start()
   const ports = await freePorts(3)
   const graceMs = longestStallMs / 2
-  await using fleet = new Fleet({ entry, databaseUrl: server.url, ports, graceMs })
+  await using fleet = new Fleet({ databaseUrl: server.url, ports, graceMs })
   await Promise.all(ports.map((port) => fleet.deploy(port, 1)))
   await using client = await connectCluster({
     seeds: ports.map((port) => `ws://127.0.0.1:${port}`),

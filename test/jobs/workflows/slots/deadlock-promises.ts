@@ -63,7 +63,7 @@ export function deadlockPromises(): void {
             .catch((error) => (seen = error.message)),
         )
     }
-    await define(talk, { cancellation: 'unwind' }, name)
+    await define(talk, {}, name)
     const run = await sender.workflows.start(name, false, { replaceKey: 'chat' })
     while (!(await sender.jobs.details(run.queue, run.id))?.steps.length) await suspended(run)
     await sender.workflows.start(name, true, { id: 'newer', replaceKey: 'chat' })

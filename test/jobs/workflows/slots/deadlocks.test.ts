@@ -2,11 +2,11 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { WorkflowRun } from '../../../../src/index.ts'
+import { sampled } from '../../../support/sampled.ts'
 import { setUp } from '../sim-world.ts'
 
 const NORTH = { fairKey: 'north' }
-const limitOf = (maxOpenPerKey: number) =>
-  ({ queue: { maxOpenPerKey }, onError() {} }) as const
+const limitOf = (maxOpenPerKey: number) => ({ queue: { maxOpenPerKey }, onError() {} }) as const
 
 /** A run needs a slot of one of four lines: two keys in each of two workflows. */
 interface Tree {
@@ -66,14 +66,14 @@ async function lostAmong(roots: readonly Tree[], limit: number): Promise<number>
   return roots.reduce((sum, root) => sum + sizeOf(root), 0) - completed
 }
 
-describe('generated trees of runs', () => {
+describe('generated trees of runs', async () => {
   const forest = fc.tuple(fc.array(trees(2), { minLength: 5, maxLength: 8 }), fc.constantFrom(1, 2))
-  const samples = await fc.sample(forest, { numRuns: 25, seed: 1 })
+  const samples = await fc.sample(forest, { numRuns: sampled(25), seed: 1 })
 
   it('all end, whichever slots their children need', async () => {
     let deadlocked = 0
     for (const [roots, limit] of samples) deadlocked += Number((await lostAmong(roots, limit)) > 0)
-    expect(deadlocked).toBeGreaterThan(5)
+    expect(deadlocked).toBeGreaterThan(samples.length / 5)
   })
 
   it('lose no child if they take their slots in one order', async () => {

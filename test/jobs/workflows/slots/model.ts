@@ -1,4 +1,4 @@
-/** A plain model of `maxOpenPerKey` and `replaceKey`, for a workflow that unwinds. */
+/** A plain model of `maxOpenPerKey` and `replaceKey`. */
 
 export type Phase = 'held' | 'begun' | 'cleaning' | 'completed' | 'failed' | 'cancelled' | 'removed'
 

@@ -3,7 +3,6 @@ import type { RunContext } from '../../../../src/index.ts'
 
 export const ACCOUNT = { fairKey: 'north' }
 export const STRICT = { maxOpenPerKey: 1, strictTurns: true }
-export const OVERLAP_WARNING = /sibling.*strictTurns: true/
 
 /**
  * Returns the function of the workflow `account`. Its input is a list of amounts. For each, a child

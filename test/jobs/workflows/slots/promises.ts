@@ -307,29 +307,25 @@ function cancellationPromises(): void {
     await Promise.all(busy.map((run) => run.result()))
   })
 
-  it.each([{}, { cancellation: 'unwind' } as const])(
-    'leave one of many concurrent starts with a replaceKey, with %o',
-    async (options) => {
-      const { name } = await define((run) => run.waitFor('go'), options)
-      const start = (at: number) =>
-        (at % 2 ? sender : worker).workflows.start(name, null, { replaceKey: 'talk' })
-      const runs = await Promise.all(Array.from({ length: 20 }, (_, at) => start(at)))
-      const open = new Set(runs)
-      const errors = new Set<string | undefined>()
-      for (const run of runs)
-        run
-          .result()
-          .catch(
-            (error: Error) =>
-              open.delete(run) && errors.add(/a newer run/.exec(error.message)?.[0]),
-          )
-      await until(() => open.size <= 1)
-      expect([open.size, ...errors]).toEqual([1, 'a newer run'])
-      for (const run of open) {
-        expect(runs.slice(-2)).toContain(run)
-        await run.signal('go', 'newest')
-        expect(await run.result()).toBe('newest')
-      }
-    },
-  )
+  it('leave one of many concurrent starts with a replaceKey', async () => {
+    const { name } = await define((run) => run.waitFor('go'))
+    const start = (at: number) =>
+      (at % 2 ? sender : worker).workflows.start(name, null, { replaceKey: 'talk' })
+    const runs = await Promise.all(Array.from({ length: 20 }, (_, at) => start(at)))
+    const open = new Set(runs)
+    const errors = new Set<string | undefined>()
+    for (const run of runs)
+      run
+        .result()
+        .catch(
+          (error: Error) => open.delete(run) && errors.add(/a newer run/.exec(error.message)?.[0]),
+        )
+    await until(() => open.size <= 1)
+    expect([open.size, ...errors]).toEqual([1, 'a newer run'])
+    for (const run of open) {
+      expect(runs.slice(-2)).toContain(run)
+      await run.signal('go', 'newest')
+      expect(await run.result()).toBe('newest')
+    }
+  })
 }

@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest'
 import { createSeededRandom } from '../../../../src/core/base/index.ts'
 import type { RunContext } from '../../../../src/index.ts'
-import { define, sender, suspended, uniqueName, useDefaults } from '../flows.ts'
+import { define, sender, suspended, uniqueName } from '../flows.ts'
 
 const NORTH = { fairKey: 'north' }
 const until = (holds: () => unknown) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 })
@@ -208,14 +208,13 @@ export function lineagePromises(): void {
 
 export function siblingPromises(): void {
   it.each([
-    { defaults: null, limit: 1, seed: 1 },
-    { defaults: '0.6', limit: 1, seed: 2 },
-    { defaults: null, limit: 2, seed: 3 },
-    { defaults: '0.6', limit: 3, seed: 4 },
+    { limit: 1, seed: 1 },
+    { limit: 1, seed: 2 },
+    { limit: 2, seed: 3 },
+    { limit: 3, seed: 4 },
   ] as const)(
-    'finish if they signal each other, and at most $limit work at once (defaults $defaults)',
-    async ({ defaults, limit, seed }) => {
-      await useDefaults(defaults)
+    'finish if they signal each other, and at most $limit work at once (seed $seed)',
+    async ({ limit, seed }) => {
       const name = uniqueName('relay')
       const random = createSeededRandom(seed, () => 0)
       const ids = ['a', 'b', 'c', 'd', 'e', 'f']
