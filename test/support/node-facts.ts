@@ -14,6 +14,9 @@ export function sampleLink(link: Part<PeerLinkFacts> = {}): PeerLinkFacts {
     direction: 'dialed',
     connected_since: NOW - 500,
     reconnects_10m: 0,
+    crash_restarts_at: [],
+    goodbye_restarts_at: [],
+    returned_at: [],
     last_disconnect_at: null,
     last_disconnect_why: null,
     last_disconnect_reason: null,
@@ -43,6 +46,7 @@ export function samplePeer(nodeId: string, peer: Part<PeerFacts> = {}): PeerFact
       failures: 0,
       successes_total: 1,
       next_at: null,
+      last_at: NOW - 500,
       last_error: '',
     },
     ...peer,
@@ -106,6 +110,8 @@ export function sampleNode(nodeId: string, node: Part<NodeFacts> = {}): NodeFact
     refusals: [],
     slow_consumers: [],
     functions: [],
+    members: { total: 1, failed: 0 },
+    alerts: [],
     ...node,
   }
 }

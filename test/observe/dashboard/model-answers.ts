@@ -188,6 +188,7 @@ function nodeDetail({ functions, nodes, problems }: ModelFabric, node: NodeRow):
     ...node,
     ...{
       answers: !isGone,
+      measures_work: false,
       capabilities: ['rpc'],
       resources: [],
       tags: [],

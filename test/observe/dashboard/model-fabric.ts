@@ -389,6 +389,7 @@ function queuesOf(nodes: readonly NodeRow[], now: number): QueueRow[] {
           cluster_id: cluster,
           nodes: [holder.node_id],
           status: 'healthy',
+          paused: false,
           verdict,
           summary,
           since: null,

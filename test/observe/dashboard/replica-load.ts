@@ -12,7 +12,7 @@ const ORDERS = ['done', 'declined', 'approval', 'asleep', 'parent', 'busy'] as c
 
 export type Load = Record<(typeof MAILS)[number] | (typeof ORDERS)[number], number>
 
-export function randomLoad(seed: number): Load {
+export async function randomLoad(seed: number): Promise<Load> {
   const counts = [...MAILS, ...ORDERS].map((fate) => [fate, fc.integer({ min: 2, max: 6 })])
   return (await fc.sample(fc.record(Object.fromEntries(counts)), { seed, numRuns: 1 }))[0] as Load
 }

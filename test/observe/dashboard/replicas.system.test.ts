@@ -15,7 +15,7 @@ import { applyLoad, randomLoad, startBalancer, startReplica } from './replica-lo
 import { visit } from './visitor.ts'
 
 const seed = randomInt(2 ** 31)
-const load = randomLoad(seed)
+const load = await randomLoad(seed)
 const suspended = load.approval + load.asleep + load.parent
 const held = Promise.withResolvers<void>()
 const replicas: Node[] = []

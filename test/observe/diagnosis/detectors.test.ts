@@ -1,10 +1,12 @@
 /** Samples of the two measures of the detectors. detectors.long.test.ts runs them at full size. */
+
 import { expect, it } from 'vitest'
+import { sampled, sampleOf } from '../../support/sampled.ts'
 import { runDegradation } from './degradation-seed.ts'
 import { isInTime } from './generated.ts'
 import { falseProblems } from './silence.ts'
 
-it.each([19, 1001, 1009, 1010, 1020])(
+it.each(sampleOf([19, 1001, 1009, 1010, 1020]))(
   'lists a generated degradation first: seed %i',
   async (seed) => {
     const result = await runDegradation(seed)
@@ -13,6 +15,6 @@ it.each([19, 1001, 1009, 1010, 1020])(
   },
 )
 
-it('reports nothing in five hours of healthy traffic', () => {
-  expect(falseProblems(103, 5)).toEqual([])
+it('reports nothing in hours of healthy traffic', () => {
+  expect(falseProblems(103, sampled(5))).toEqual([])
 })

@@ -2,7 +2,9 @@
  * Runs a sample of the diagnosis benchmark. diagnosis.long.test.ts covers all kinds of faults, and
  * `node test/observe/diagnosis/measure.ts` prints the results.
  */
+
 import { describe, expect, it } from 'vitest'
+import { sampleOf } from '../../support/sampled.ts'
 import { complaintsOf } from './report.ts'
 import { runSeed } from './run-seed.ts'
 import { scoreOf } from './score.ts'
@@ -14,7 +16,7 @@ async function complaintsAbout(seed: number, kind: Kind): Promise<readonly strin
 }
 
 describe('a node of a fabric under load', () => {
-  it.each(['node_killed', 'disk_full'] as const)(
+  it.each(sampleOf(['node_killed', 'disk_full'] as const))(
     'ranks the cause first, and reports it as resolved after the repair: %s',
     async (kind) => {
       expect(await complaintsAbout(1, kind)).toEqual([])

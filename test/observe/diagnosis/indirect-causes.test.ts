@@ -1,12 +1,14 @@
 /** Work that waits for nothing broken: it loops, or its helper is held up somewhere else. */
+
 import { describe, expect, it } from 'vitest'
 import { simUrl } from '../../../src/tools/sim/index.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { application } from './sim-application.ts'
 import { locked } from './waits/generated-chain.ts'
 
 const RIGHTS = { changes: true, payloads: true, profiles: true }
 
-describe.each(['call', 'message', 'step'])('a %s that never ends', (kind) => {
+describe.each(sampleOf(['call', 'message', 'step']))('a %s that never ends', (kind) => {
   it.each(['loops', 'hangs', 'retries'])('is explained if it %s', async (fault) => {
     const { fabric, load, node, pause, problemsAfter } = await application()
     let isBroken = false

@@ -1,6 +1,8 @@
 /** A function that hangs, works for a moment and hangs again has one fault, and not many. */
+
 import { expect, it } from 'vitest'
 import type { WorkTable } from '../../../src/core/telemetry/index.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { application } from './sim-application.ts'
 
 /** Downloads fill the thread pool whenever their share stalls, and logins then wait for it too. */
@@ -38,12 +40,14 @@ async function withShare(nodes: number) {
   return { ...world, stallRepeatedly }
 }
 
-it.each([
-  { nodes: 3, stuckMs: 8_000, freeMs: 500, offsetSeconds: 0, pollSeconds: 1 },
-  { nodes: 1, stuckMs: 8_000, freeMs: 500, offsetSeconds: 1, pollSeconds: 5 },
-  { nodes: 1, stuckMs: 8_000, freeMs: 500, offsetSeconds: 3, pollSeconds: 5 },
-  { nodes: 1, stuckMs: 7_000, freeMs: 20_000, offsetSeconds: 0, pollSeconds: 1 },
-])(
+it.each(
+  sampleOf([
+    { nodes: 3, stuckMs: 8_000, freeMs: 500, offsetSeconds: 0, pollSeconds: 1 },
+    { nodes: 1, stuckMs: 8_000, freeMs: 500, offsetSeconds: 1, pollSeconds: 5 },
+    { nodes: 1, stuckMs: 8_000, freeMs: 500, offsetSeconds: 3, pollSeconds: 5 },
+    { nodes: 1, stuckMs: 7_000, freeMs: 20_000, offsetSeconds: 0, pollSeconds: 1 },
+  ]),
+)(
   'lists a recurring hang as one steady problem with its cause, until it stops: %o',
   async (plan) => {
     const { freeMs, nodes, offsetSeconds, pollSeconds, stuckMs } = plan

@@ -1,9 +1,11 @@
 /** How severe the problems of simulated nodes are, what explains them, and in which words. */
+
 import { describe, expect, it } from 'vitest'
 import { distinctConsequences } from '../../../src/core/wire/index.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { application } from './sim-application.ts'
 
-describe.each(['call', 'run'])('the severity of a %s', (kind) => {
+describe.each(sampleOf(['call', 'run']))('the severity of a %s', (kind) => {
   it.each<readonly [string, number, string]>([
     ['fail', 8, 'critical'],
     ['hang', 10, 'critical'],

@@ -1,4 +1,5 @@
 /** A stall is the cause of bad work only if it has taken the time that the work has lost. */
+
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { examine, mergeCells, type Stall } from '../../../src/core/telemetry/index.ts'
@@ -6,6 +7,7 @@ import type { WorkCell } from '../../../src/core/wire/index.ts'
 import { findingsOf } from '../../../src/observe/diagnosis/doctor/diagnose.ts'
 import { Bench, row, timed } from '../../support/judge-bench.ts'
 import { sampleNode } from '../../support/node-facts.ts'
+import { sampled } from '../../support/sampled.ts'
 
 const ONSET = 120
 const END = 240
@@ -72,7 +74,7 @@ describe('stalls', () => {
         const bench = requests(stalls, (at) => (at < ONSET ? 20 : slowMs))
         expect(judged(bench, stalls, isStarved)).toEqual({ explained: [], apart: ['work_slower'] })
       }),
-      { numRuns: 40 },
+      { numRuns: sampled(40) },
     )
   })
 
@@ -90,7 +92,7 @@ describe('stalls', () => {
         const { apart, explained } = judged(bench, stalls, isStarved)
         expect([apart, explained.length > 0]).toEqual([[], true])
       }),
-      { numRuns: 40 },
+      { numRuns: sampled(40) },
     )
   })
 

@@ -1,8 +1,10 @@
 /** Where the surges of simulated nodes come from, and which of them feed themselves. */
+
 import { describe, expect, it } from 'vitest'
 import { closeScope, outsideScopes, runInScope, WorkSite } from '../../../src/core/base/index.ts'
 import type { WorkTable } from '../../../src/core/telemetry/index.ts'
 import { setUp } from '../../jobs/workflows/sim-world.ts'
+import { sampleOf } from '../../support/sampled.ts'
 
 type Work = (input: number) => Promise<unknown>
 const RIGHTS = { changes: true, payloads: true, profiles: true }
@@ -108,10 +110,12 @@ describe('a webhook whose runs call a provider under a limit', () => {
   })
 })
 
-describe.each([
-  [['queue'], 1],
-  [['workflow', 'queue', 'function', 'topic'], 2],
-])('work that passes through %j on %i nodes', (kinds, nodes) => {
+describe.each(
+  sampleOf([
+    [['queue'], 1],
+    [['workflow', 'queue', 'function', 'topic'], 2],
+  ]),
+)('work that passes through %j on %i nodes', (kinds, nodes) => {
   /** The last member hands its work back to the first, until it has made `rounds` rounds. */
   async function ring(rounds: number) {
     const app = await application(nodes)

@@ -575,7 +575,7 @@ async function follow({ url }: RunningMonitor, query = '', headers: Record<strin
     headers,
     signal: stop.signal,
   })
-  const reader = (body as ReadableStream<Uint8Array>)
+  const reader = (body as ReadableStream<Uint8Array<ArrayBuffer>>)
     .pipeThrough(new TextDecoderStream())
     .getReader()
   let text = ''

@@ -1,6 +1,8 @@
 /** The id on a failed call's error finds that call's trace and log lines, and nothing else. */
+
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { sampled } from '../../support/sampled.ts'
 import { type Plan, plans, startTracedFabric } from './traced-fabric.ts'
 
 const namesIn = (plan: Plan): string[] => [`f${plan.node}`, ...plan.children.flatMap(namesIn)]
@@ -53,7 +55,7 @@ it.each([{ clusters: 1 }, { clusters: 2 }] as const)(
         }
       },
     )
-    await fc.assert(property, { numRuns: 8 })
+    await fc.assert(property, { numRuns: sampled(8) })
     expect(failures).toBeGreaterThan(15)
   },
 )

@@ -1,8 +1,10 @@
 /** open-work.system.test.ts checks the same load in SQLite, and on replicas with PostgreSQL. */
+
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { WorkInterval } from '../../../src/core/wire/index.ts'
 import type { SettingsInput } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { leaveOpenWork, levelsIn, openRowsIn } from './open-work.ts'
 
 async function setUp(settings: SettingsInput) {
@@ -22,7 +24,7 @@ describe.each<[string, SettingsInput]>([
   ['in memory', { release: 'r7' }],
   ['with storage', { release: 'r7', persistenceConfig: { mode: 'memory' } }],
 ])('open work %s', (_, settings) => {
-  it.each([1, 2])('is split by what it waits for, with seed %i', async (seed) => {
+  it.each(sampleOf([1, 2]))('is split by what it waits for, with seed %i', async (seed) => {
     const { advance, fabric, intervals, node } = await setUp(settings)
     const load = await fabric.settle(leaveOpenWork(seed, node, [node]))
     const latest = await advance(120_000)

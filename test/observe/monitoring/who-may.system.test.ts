@@ -3,6 +3,7 @@
  * paths and their required permissions come from the node's own documentation, so new paths are
  * included automatically. {@link mayAsk} states the expected rule.
  */
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { Agent, request } from 'node:http'
 import { tmpdir } from 'node:os'
@@ -19,6 +20,7 @@ import {
 } from '../../../src/core/wire/index.ts'
 import type { SettingsInput } from '../../../src/node/app/index.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
+import { sampleOf } from '../../support/sampled.ts'
 
 /** The permissions of each role. */
 const READER = ['read']
@@ -235,7 +237,7 @@ function statusOf(agent: Agent, url: string, { method, path }: Route, { headers 
   return promise
 }
 
-it.each([true, false])(
+it.each(sampleOf([true, false]))(
   'each path answers authorized callers, and only those (monitoring_local_access = %j)',
   async (monitoringLocalAccess) => {
     const { env, hasten } = hastyEnv()

@@ -138,6 +138,7 @@ describe('mpreg doctor', () => {
       count: 3,
       first_at: now,
       last_at: now,
+      latest_at: [now, now, now],
       detail: '',
       wanted,
     }
@@ -254,6 +255,7 @@ describe('mpreg doctor', () => {
       count: 1,
       first_at: ago,
       last_at: ago,
+      latest_at: [ago],
       detail: '',
     }
     tell(service, { ...facts, refusals: [refused] })

@@ -86,6 +86,7 @@ beforeAll(async () => {
     count: 9,
     first_at: facts.wall_clock,
     last_at: facts.wall_clock,
+    latest_at: Array(3).fill(facts.wall_clock),
     detail: HOSTILE,
   }
   const diagnosis = { ...facts, cluster_id: HOSTILE, refusals: [refusal] }

@@ -6,6 +6,7 @@ import { parseSync } from 'oxc-parser'
 import { afterAll, describe, expect, it } from 'vitest'
 import { root } from '../../../scripts/bootstrap.mjs'
 import { endLeftovers, mpreg } from '../../support/run-mpreg.ts'
+import { sampled } from '../../support/sampled.ts'
 
 type Files = Record<string, string>
 
@@ -190,7 +191,7 @@ describe('mpreg init', () => {
         expect(again).toEqual(advised)
         expect(filesIn(folder)).toEqual(after)
       }),
-      { numRuns: 15 },
+      { numRuns: sampled(15) },
     )
   })
 

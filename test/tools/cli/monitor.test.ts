@@ -176,6 +176,7 @@ describe('mpreg monitor', () => {
       failures: 5,
       successes_total: 1,
       next_at: null,
+      last_at: null,
     } as const
     const node = await startFakeMonitoring({
       '/diagnosis': {

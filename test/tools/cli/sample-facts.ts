@@ -41,6 +41,8 @@ export function healthyFacts(self: SampleNode, peers: readonly SampleNode[]): No
     refusals: [],
     slow_consumers: [],
     functions: [],
+    members: { total: peers.length + 1, failed: 0 },
+    alerts: [],
   }
 }
 
@@ -56,6 +58,9 @@ function linkedPeer({ monitoring_url, node_id }: SampleNode): PeerFacts {
       direction: 'dialed',
       connected_since: Date.now() / 1000 - 3000,
       reconnects_10m: 0,
+      crash_restarts_at: [],
+      goodbye_restarts_at: [],
+      returned_at: [],
       last_disconnect_at: null,
       last_disconnect_why: null,
       last_disconnect_reason: null,

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { errorForms, WorkTable, withErrorForms } from '../../../core/telemetry/index.ts'
 import type { KeptSpan } from '../../../core/wire/index.ts'
@@ -164,5 +165,5 @@ it('never exceeds the size of a bucket, and takes a repeated write once', async 
     expect(bytes).toBeLessThanOrEqual(SHELVES.failures.bucketBytes)
     expect(mergedBucket('failures', merged, merged, 0)).toEqual(merged)
   })
-  await fc.assert(property, { numRuns: 30 })
+  await fc.assert(property, { numRuns: sampled(30) })
 })

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { mergeCells } from '../../../core/telemetry/index.ts'
 import type { WorkRow } from '../../../core/wire/index.ts'
 import { packRows, unpackRows } from './packed-rows.ts'
@@ -43,7 +44,7 @@ describe('the history of measurements', () => {
           busy.filter((index) => index >= from).length,
         )
       }),
-      { numRuns: 40 },
+      { numRuns: sampled(40) },
     )
   })
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { sampleOf } from '../../../../test/support/sampled.ts'
 import { createSeededRandom, type Random } from '../../../core/base/index.ts'
 import { CaseSamples } from '../../../core/telemetry/index.ts'
 import { attributesFrom } from '../../../core/wire/index.ts'
@@ -46,7 +47,7 @@ function generate(seed: number, chanceOfBad: (one: Described) => number, symptom
 
 const seeds = (length: number) => Array.from({ length }, (_, at) => at + 1)
 
-describe.each(['failed', 'slow'])('a comparison of %s cases', (symptom) => {
+describe.each(sampleOf(['failed', 'slow']))('a comparison of %s cases', (symptom) => {
   it('reports a difference in at most 1 % of the samples that have none', () => {
     const reported = seeds(200).filter((seed) => {
       const chance = [0.005, 0.03, 0.2, 0.7][seed % 4] as number

@@ -1,6 +1,8 @@
 /** When rare work that always fails is reported, and for how long. */
+
 import { expect, it } from 'vitest'
 import { Bench, row, timed } from '../../../../test/support/judge-bench.ts'
+import { sampleOf } from '../../../../test/support/sampled.ts'
 import { createSeededRandom } from '../../../core/base/index.ts'
 import type { WorkRow } from '../../../core/wire/index.ts'
 
@@ -32,7 +34,7 @@ function play(bench: Bench, outcomes: string, intervals: () => number): string[]
 
 const OUTAGE = 'critical pay.test'
 
-it.each([1, 3, 30, 90, 360].flatMap((pause) => [0, 5, 40].map((past) => [pause, past])))(
+it.each(sampleOf([1, 3, 30, 90, 360].flatMap((pause) => [0, 5, 40].map((past) => [pause, past]))))(
   'reports one request in %i intervals, after %i good ones, from its third failure to its repair',
   (pause, past) => {
     const bench = new Bench()
@@ -44,12 +46,15 @@ it.each([1, 3, 30, 90, 360].flatMap((pause) => [0, 5, 40].map((past) => [pause, 
   },
 )
 
-it.each([1, 2, 3, 4, 5])('keeps that problem while requests come at random: seed %i', (seed) => {
-  const random = createSeededRandom(`pauses ${seed}`, () => 0)
-  const pause = () => 1 + Math.floor(-90 * Math.log(1 - random.int(2 ** 30) / 2 ** 30))
-  const seen = play(new Bench(), `${'.'.repeat(20)}${'F'.repeat(20)}`, pause)
-  expect(seen.slice(22)).toEqual(Array(18).fill(OUTAGE))
-})
+it.each(sampleOf([1, 2, 3, 4, 5]))(
+  'keeps that problem while requests come at random: seed %i',
+  (seed) => {
+    const random = createSeededRandom(`pauses ${seed}`, () => 0)
+    const pause = () => 1 + Math.floor(-90 * Math.log(1 - random.int(2 ** 30) / 2 ** 30))
+    const seen = play(new Bench(), `${'.'.repeat(20)}${'F'.repeat(20)}`, pause)
+    expect(seen.slice(22)).toEqual(Array(18).fill(OUTAGE))
+  },
+)
 
 it('keeps the streak when another node takes over the work', () => {
   const bench = new Bench()

@@ -7,6 +7,7 @@ import {
   row,
   timed,
 } from '../../../../test/support/judge-bench.ts'
+import { sampled } from '../../../../test/support/sampled.ts'
 import type { WorkKind, WorkLabels } from '../../../core/wire/index.ts'
 
 const open = (kind: WorkKind, name: string, level: number, seconds: number, labels?: WorkLabels) =>
@@ -71,7 +72,7 @@ describe('open runs', () => {
         ])
       },
     )
-    await fc.assert(isReported, { numRuns: 20 })
+    await fc.assert(isReported, { numRuns: sampled(20) })
   })
 
   it('may multiply with their starts, if each waits as long as before', () => {

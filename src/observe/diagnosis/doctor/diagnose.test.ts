@@ -28,6 +28,7 @@ const refusal = (fields: Partial<Refusal>): Refusal => ({
   count: 1,
   first_at: NOW - 10,
   last_at: NOW - 10,
+  latest_at: Array(Math.min(3, fields.count ?? 1)).fill(fields.last_at ?? NOW - 10),
   detail: '',
   ...fields,
 })
@@ -97,6 +98,7 @@ const dial = (fields: Partial<NonNullable<PeerFacts['dial']>>) => ({
   failures: 3,
   successes_total: 0,
   next_at: NOW + 5,
+  last_at: NOW - 1,
   last_error: 'refused',
   ...fields,
 })
@@ -275,7 +277,10 @@ const CASES: Readonly<Record<string, Case>> = {
     facts: seeing(
       samplePeer('b', {
         ...neverLinked,
-        dial: dial({ last_error: 'WebSocket connection failed: ws://b answered 401' }),
+        dial: dial({
+          last_error: 'WebSocket connection failed: ws://b answered 401',
+          failure: { code: 'credential' },
+        }),
       }),
     ),
     finds: ['critical peer_refused a a'],
@@ -285,7 +290,11 @@ const CASES: Readonly<Record<string, Case>> = {
       ...seeing(
         samplePeer('b', {
           ...neverLinked,
-          dial: dial({ reason: 'refused', last_error: "the token 'c' admits clients, not nodes" }),
+          dial: dial({
+            reason: 'refused',
+            last_error: "the token 'c' admits clients, not nodes",
+            failure: { code: 'credential' },
+          }),
         }),
       ),
       sampleNode('b', {
@@ -497,7 +506,14 @@ const CASES: Readonly<Record<string, Case>> = {
   'a critical alert about calls of a function that went with its node': {
     facts: alarmed(ofQuote, {
       peers: [gonePeer('b', 20)],
-      refusals: [refusal({ ...asked(3), reason: 'gone', detail: 'last offered by b (1.0.0)' })],
+      refusals: [
+        refusal({
+          ...asked(3),
+          reason: 'gone',
+          detail: 'last offered by b (1.0.0)',
+          particulars: { node: 'b' },
+        }),
+      ],
     }),
     finds: ['critical peer_vanished b b'],
   },
@@ -545,7 +561,14 @@ const CASES: Readonly<Record<string, Case>> = {
       }),
       sampleNode('a', {
         peers: [samplePeer('b')],
-        refusals: [refusal({ ...asked(3), reason: 'gone', detail: 'last offered by b (1.0.0)' })],
+        refusals: [
+          refusal({
+            ...asked(3),
+            reason: 'gone',
+            detail: 'last offered by b (1.0.0)',
+            particulars: { node: 'b' },
+          }),
+        ],
       }),
     ],
     finds: ['warning memory_short b b'],
@@ -746,14 +769,18 @@ const CASES: Readonly<Record<string, Case>> = {
       sampleNode('a', {
         peers: [gonePeer('b', 20)],
         refusals: [
-          refusal({ reason: 'gone', detail: 'last offered by b (1.0.0), which was not heard of' }),
+          refusal({
+            reason: 'gone',
+            detail: 'last offered by b (1.0.0), which was not heard of',
+            particulars: { node: 'b' },
+          }),
         ],
       }),
     ],
     finds: ['critical peer_vanished b b'],
   },
   'a function that was taken back': {
-    facts: refusing({ reason: 'gone', detail: 'last offered by b' }),
+    facts: refusing({ reason: 'gone', detail: 'last offered by b', particulars: { node: 'b' } }),
     finds: ['warning function_gone a quote'],
   },
   'a function of a node that is started again': {
@@ -765,14 +792,18 @@ const CASES: Readonly<Record<string, Case>> = {
           }),
         ],
         refusals: [
-          refusal({ reason: 'gone', detail: 'last offered by b (1.0.0), which said goodbye' }),
+          refusal({
+            reason: 'gone',
+            detail: 'last offered by b (1.0.0), which said goodbye',
+            particulars: { node: 'b' },
+          }),
         ],
       }),
     ],
     finds: [],
   },
   'a function this node keeps out': {
-    facts: refusing({ reason: 'policy' }),
+    facts: refusing({ reason: 'policy', particulars: { code: 'function_blocked' } }),
     finds: ['warning policy_blocks_function a quote'],
   },
   'a function of a cluster that is not allowed': {
@@ -781,7 +812,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   'a function refused to other clusters, seen from both sides': {
     facts: [
-      ...refusing({ reason: 'policy' }),
+      ...refusing({ reason: 'policy', particulars: { code: 'function_blocked' } }),
       sampleNode('b', { refusals: [refusal({ kind: 'admission', reason: 'function_blocked' })] }),
     ],
     finds: ['warning policy_blocks_function b quote'],
@@ -798,7 +829,14 @@ const CASES: Readonly<Record<string, Case>> = {
   'a cluster turned away, by two nodes': {
     facts: ['a', 'b'].map((id) =>
       sampleNode(id, {
-        refusals: [refusal({ kind: 'peer', subject: 'gamma', reason: 'federation' })],
+        refusals: [
+          refusal({
+            kind: 'peer',
+            subject: 'gamma',
+            reason: 'federation',
+            particulars: { node: 'c', code: 'strict_isolation' },
+          }),
+        ],
       }),
     ),
     finds: ['warning policy_blocks_peer a clusters alpha and gamma'],
@@ -1049,6 +1087,7 @@ const CASES: Readonly<Record<string, Case>> = {
             subject: 'gamma',
             reason: 'signature',
             detail: 'keys_lapsed',
+            particulars: { node: 'b', code: 'keys_lapsed' },
           }),
         ],
       }),
@@ -1085,6 +1124,7 @@ const CASES: Readonly<Record<string, Case>> = {
       subject: 'gamma',
       reason: 'signature',
       detail: 'bad_signature',
+      particulars: { node: 'b', code: 'bad_signature' },
     }),
     finds: ['critical route_signature_refused a gamma'],
   },
@@ -1096,6 +1136,7 @@ const CASES: Readonly<Record<string, Case>> = {
         subject: 'gamma',
         reason: 'signature',
         detail: 'keys_lapsed, sent by b',
+        particulars: { node: 'b', code: 'keys_lapsed' },
       },
       keysOf('active', true, null),
     ),
@@ -1186,7 +1227,14 @@ const CASES: Readonly<Record<string, Case>> = {
     facts: [
       { ...stalled(NOW - 20, 6_000, 5_800), peers: [gonePeer('b', 20)] },
       sampleNode('c', {
-        refusals: [refusal({ ...asked(3), reason: 'gone', detail: 'last offered by a (1.0.0)' })],
+        refusals: [
+          refusal({
+            ...asked(3),
+            reason: 'gone',
+            detail: 'last offered by a (1.0.0)',
+            particulars: { node: 'a' },
+          }),
+        ],
       }),
     ],
     finds: [
@@ -1595,7 +1643,10 @@ function refusingPython(address: string) {
 }
 
 it('advises on file descriptors, not on the peer or the network, when dials fail with EMFILE', () => {
-  const failed = dial({ last_error: 'connect EMFILE 127.0.0.1:9001' })
+  const failed = dial({
+    last_error: 'connect EMFILE 127.0.0.1:9001',
+    failure: { code: 'no_descriptors' },
+  })
   const found = diagnose(seeing(samplePeer('b', { ...neverLinked, dial: failed })))
   expect(found.map(({ remedy }) => remedy)).toEqual([
     expect.stringMatching(/^Node a has no file descriptors left/),

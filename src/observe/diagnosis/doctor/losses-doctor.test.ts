@@ -34,7 +34,12 @@ const dial = (fields: Partial<NonNullable<PeerFacts['dial']>>) => ({
   ...{ successes_total: 1, next_at: NOW + 5, last_at: NOW - 3, last_error: 'refused' },
   ...fields,
 })
-const REFUSED = dial({ source: 'lost', reason: 'lost', last_error: 'connect ECONNREFUSED' })
+const REFUSED = dial({
+  source: 'lost',
+  reason: 'lost',
+  last_error: 'connect ECONNREFUSED',
+  failure: { code: 'refused' },
+})
 /** Silent on an open link, and found dead by that. */
 const silent = (nodeId: string, secondsAgo: number, peer: Partial<PeerFacts> = {}): PeerFacts =>
   gonePeer(nodeId, secondsAgo, {
@@ -49,7 +54,11 @@ const refusing = (peer: Partial<PeerFacts>): PeerFacts =>
   samplePeer('b', {
     linked: false,
     link: sampleLink({ last_disconnect_at: NOW - 5, last_disconnect_why: 'closed' }),
-    dial: dial({ last_at: NOW - 1, last_error: 'connect ECONNREFUSED' }),
+    dial: dial({
+      last_at: NOW - 1,
+      last_error: 'connect ECONNREFUSED',
+      failure: { code: 'refused' },
+    }),
     ...peer,
   })
 const seeing = (peers: readonly PeerFacts[], node: Partial<NodeFacts> = {}) => [
@@ -58,6 +67,7 @@ const seeing = (peers: readonly PeerFacts[], node: Partial<NodeFacts> = {}) => [
 const refusal = (fields: Partial<Refusal>): Refusal => ({
   ...{ kind: 'connection', subject: '10.0.0.9', reason: '', count: 5, detail: '' },
   ...{ first_at: NOW - 100, last_at: NOW - 10 },
+  latest_at: Array(Math.min(3, fields.count ?? 5)).fill(fields.last_at ?? NOW - 10),
   ...fields,
 })
 const frozen: UnreachableNode = {
@@ -269,6 +279,7 @@ const CASES: Readonly<Record<string, Case>> = {
           successes_total: 0,
           last_error:
             'Failed to connect to b after 3 attempts. Certificate of the other side refused: certificate has expired (CERT_HAS_EXPIRED)',
+          failure: { code: 'certificate', tls_code: 'CERT_HAS_EXPIRED' },
         }),
       }),
     ]),
@@ -341,6 +352,7 @@ const CASES: Readonly<Record<string, Case>> = {
           refusal({
             reason: 'credential_refused',
             detail: "node ws://x:7400 ('till'), by its own word: what it showed is no credential",
+            particulars: { node: 'ws://x:7400', name: 'till' },
           }),
         ],
       }),

@@ -1,10 +1,12 @@
 /**
  * Tests that a cause must account for its effect, on simulated nodes that judge each other's work.
  */
+
 import { describe, expect, it } from 'vitest'
 import { type Client, connectWith } from '../../../../src/client.ts'
 import type { WorkTable } from '../../../../src/core/telemetry/index.ts'
 import { createFabric } from '../../../../src/tools/sim/index.ts'
+import { sampleOf } from '../../../support/sampled.ts'
 import { runPlanted } from './planted.ts'
 
 /** Node 0 has the queues and the client. Nodes 1 and 2 do the work. */
@@ -156,6 +158,9 @@ it('reports a step that a release has dropped, but not one that it has renamed',
   expect(warnings()).toMatchObject([{ subject: 'drops/save', consequences: [] }])
 })
 
-it.each([2, 3, 8, 24, 36])('names the fault in a generated application: seed %i', (seed) => {
-  expect(runPlanted(seed)).toMatchObject({ isFirst: true, falseCause: undefined })
-})
+it.each(sampleOf([2, 3, 8, 24, 36]))(
+  'names the fault in a generated application: seed %i',
+  (seed) => {
+    expect(runPlanted(seed)).toMatchObject({ isFirst: true, falseCause: undefined })
+  },
+)

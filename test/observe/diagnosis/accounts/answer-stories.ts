@@ -2,6 +2,7 @@
  * Generated incidents in which the answers of a dependency change, on two simulated nodes. The work
  * is a function for even seeds and the step of a workflow for odd ones.
  */
+
 import { Value } from 'typebox/value'
 import { describe, expect, it } from 'vitest'
 import { createSeededRandom, currentScope } from '../../../../src/core/base/index.ts'
@@ -10,6 +11,7 @@ import { type Investigation, investigation } from '../../../../src/core/wire/ind
 import { DependencyMeters } from '../../../../src/observe/recording/dependency-meters.ts'
 import { seriesText } from '../../../../src/tools/cli/work/series-text.ts'
 import { setUp } from '../../../jobs/workflows/sim-world.ts'
+import { sampleTests } from '../../../support/sampled.ts'
 
 const HEALTHY = {
   /** The shares of the reads that miss, for the work itself and for another function. */
@@ -127,6 +129,8 @@ const UNRELATED = Object.entries<(size: number) => Fault>({
 /** @param seedsOf Returns the seeds of a story that has this place in its list. */
 export function testAnswerStories(seedsOf: (index: number) => number[]): void {
   describe('a change in the answers of a dependency', () => {
+    sampleTests()
+
     for (const [index, [story, { cause, fault, label, remedy }]] of EXPLAINED.entries())
       it.each(seedsOf(index))(`is named for ${story}: seed %i`, async (seed) => {
         const { investigate, problems } = await play(seed, fault)

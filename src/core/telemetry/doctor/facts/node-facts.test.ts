@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../../test/support/sampled.ts'
 import { diagnose, nodesToAsk } from '../../../../observe/diagnosis/index.ts'
 import { type NodeFacts, shapedFacts } from './node-facts.ts'
 
@@ -46,6 +47,8 @@ function fullFacts(): NodeFacts {
           connected_since: null,
           reconnects_10m: 4,
           crash_restarts_at: [NOW - 30, NOW - 20, NOW - 10],
+          goodbye_restarts_at: [],
+          returned_at: [],
           last_disconnect_at: NOW - 9,
           last_disconnect_why: 'closed',
           last_disconnect_reason: '1006',
@@ -63,6 +66,7 @@ function fullFacts(): NodeFacts {
           failures: 3,
           successes_total: 0,
           next_at: NOW,
+          last_at: NOW - 1,
           last_error: 'refused',
         },
       },
@@ -145,6 +149,7 @@ function fullFacts(): NodeFacts {
       count: 2,
       first_at: NOW - 10,
       last_at: NOW - 10,
+      latest_at: [NOW - 10, NOW - 10],
       detail: 'b',
       wanted: {
         version_constraint: '>=2',
@@ -155,6 +160,7 @@ function fullFacts(): NodeFacts {
     })),
     slow_consumers: [{ remote: 'x:1', kind: 'client', buffered_bytes: 5_000_000, since: NOW - 9 }],
     functions: [{ name: 'quote', function_id: 'q', version: '1.0.0', resources: ['cpu'] }],
+    members: { total: 2, failed: 1 },
     alerts: [
       {
         alert_id: 'alpha_cpu_usage_percent_critical',
@@ -239,7 +245,7 @@ describe('the shape of facts', () => {
         nodesToAsk([shaped.facts], new Set())
         diagnose([shaped.facts, { ...fullFacts(), node_id: 'c' }])
       }),
-      { numRuns: 5_000 },
+      { numRuns: sampled(5_000) },
     )
   })
 })
