@@ -221,6 +221,7 @@ export function modelFabric({ isTroubled = true, nodes: count, now }: ModelOptio
       critical: critical.length,
       warnings: warnings.length,
       nodes: nodes.length,
+      nodes_pending: 0,
       nodes_healthy: nodes.filter(({ status }) => status === 'healthy').length,
       last_problem: past[0] ?? null,
     },

@@ -116,16 +116,19 @@ describe('a link that keeps breaking', () => {
       peer,
       link: { last_disconnect_reason: null, ...link },
     }) as Parameters<typeof linkBreakWords>[0][number]
-  const tooLarge = { last_disconnect_reason: SIZE_LIMIT_TEXT.write(500) }
+  const tooLarge = {
+    last_disconnect_reason: SIZE_LIMIT_TEXT.write(500),
+    last_disconnect_code: 1009,
+  }
   const closed = (code: number) => ({ last_disconnect_code: code })
 
   it.each([
+    ['its own limit', [seenBy('a', 'far', tooLarge, 500)], 'bytes_max on a.'],
     [
-      'its own limit',
-      [seenBy('a', 'old', { ...tooLarge, ...closed(1009) }, 500)],
-      'bytes_max on a.',
+      'the limit of a peer that was not examined',
+      [seenBy('a', 'far', tooLarge, 900)],
+      'bytes_max on far.',
     ],
-    ["an older peer's limit", [seenBy('a', 'old', tooLarge, 900)], 'bytes_max on old.'],
     [
       'a limit that only one end has noticed',
       [seenBy('a', 'b', closed(1006), 900), seenBy('b', 'a', tooLarge, 500)],

@@ -4,7 +4,6 @@
  */
 import type { Client } from '../../../src/client-node.ts'
 import { CertificateDirectory, mintCertificate } from '../../core/transport/mint-certificate.ts'
-import { LAST_RELEASE } from '../../releases/releases.ts'
 import type { Plans, RealFabric } from './real-fabric.ts'
 
 export interface FaultRow {
@@ -203,7 +202,7 @@ export const REAL_FAULTS: readonly FaultRow[] = [
   },
   {
     name: 'nodes of two releases',
-    inject: (fabric) => restart(fabric, 'eu-pay-1', { release: LAST_RELEASE }),
+    inject: (fabric) => restart(fabric, 'eu-pay-1', { release: '0.8.0' }),
     repair: (fabric) => restart(fabric, 'eu-pay-1'),
     says: /release|version/,
     shows: /./,

@@ -56,6 +56,6 @@ it.each([{ clusters: 1 }, { clusters: 2 }] as const)(
       },
     )
     await fc.assert(property, { numRuns: sampled(8) })
-    expect(failures).toBeGreaterThan(15)
+    expect(failures).toBeGreaterThanOrEqual(2 * sampled(8))
   },
 )

@@ -205,7 +205,7 @@ describe('mpreg discovery against a real node', { shuffle: false }, () => {
     const { code, stdout } = await mpreg(['client', 'namespace-policy', 'export'], {
       MPREG_URL: node.url,
     })
-    const { rules } = await answer('policy', 'export')
+    const { rules } = (await answer('policy', 'export')) as { rules: unknown }
     expect([code, JSON.parse(stdout)]).toMatchObject([0, { rules }])
   })
 })

@@ -55,13 +55,13 @@ describe('the doctor on names of queues', () => {
     ])
   })
 
-  it('reports queues of one name once, with the command that merges them, and nodes that have to be updated', () => {
+  it('reports queues of one name once, with the command that merges them, and Python nodes, whose queues cannot be merged', () => {
     const facts = { divided_queues: [{ ...divided, foreign: ['b'] }] }
     expect(queueDoctor.examine(examination(facts, ['a', 'c']))).toMatchObject([
       {
         command: 'mpreg queue merge orders --url a',
         causes: [faults.queueDivided('oak', 'orders')],
-        remedy: expect.stringContaining('First update b'),
+        remedy: expect.stringContaining('first consume the messages on b'),
       },
     ])
   })

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { Examination } from '../../../core/telemetry/index.ts'
 import { faults } from '../../../core/telemetry/index.ts'
 import type { QueueFacts } from '../front/counts/fact-types.ts'
+import { DAILY_SECONDS, START_SECONDS } from './absences.ts'
 import { type QueueNodeFacts, queueDoctor } from './doctor.ts'
 
 const orders: QueueFacts = {
@@ -121,19 +122,29 @@ const CASES: Readonly<
     finds: [],
   },
   'a queue that never had a consumer': {
-    queue: { dead_letters: 0, delivered: 0, unattended_seconds: 70 },
+    queue: { dead_letters: 0, delivered: 0, unattended_seconds: 70, grace_seconds: START_SECONDS },
     finds: ['warning queue_unattended a orders'],
   },
   'a queue whose consumer has not come for more than a day': {
-    queue: { dead_letters: 0, delivered: 40, unattended_seconds: 100_000 },
+    queue: {
+      dead_letters: 0,
+      delivered: 40,
+      unattended_seconds: 100_000,
+      grace_seconds: DAILY_SECONDS,
+    },
     finds: ['warning queue_unattended a orders'],
   },
   'a queue of which it is not known whether it had a consumer': {
-    queue: { dead_letters: 0, unattended_seconds: 70 },
+    queue: { dead_letters: 0, unattended_seconds: 70, grace_seconds: DAILY_SECONDS },
     finds: [],
   },
   'a queue whose consumer comes in the morning': {
-    queue: { dead_letters: 0, delivered: 40, unattended_seconds: 30_000 },
+    queue: {
+      dead_letters: 0,
+      delivered: 40,
+      unattended_seconds: 30_000,
+      grace_seconds: DAILY_SECONDS,
+    },
     finds: [],
   },
   'a queue whose messages wait for their time': {
@@ -316,15 +327,16 @@ describe('the doctor on queues', () => {
   it.each([
     {
       reason: "a worker whose code has the change 'v2'",
+      lack: { kind: 'code', name: 'v2' },
       finds: ['warning runs_need_other_code order/v2'],
     },
     {
       reason: "queue 'mails', which does not exist",
+      lack: { kind: 'queue', name: 'mails' },
       finds: ['warning runs_need_queue order/mails'],
     },
-    { reason: "signal 'approval'", finds: [] },
-  ])('judges runs that wait for $reason', ({ finds, reason }) => {
-    const blocked_runs = [{ workflow: 'order', reason, count: 2, since: 0, run: 'r1' }]
+  ])('judges runs that wait for $reason', ({ finds, lack, reason }) => {
+    const blocked_runs = [{ workflow: 'order', reason, lack, count: 2, since: 0, run: 'r1' }]
     const findings = queueDoctor.examine(
       examination([{ node_id: 'a', cluster_id: 'c', wall_clock: 20, blocked_runs }]),
     )

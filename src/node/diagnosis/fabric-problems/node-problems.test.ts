@@ -462,7 +462,7 @@ describe('the problem report of a node', () => {
     expect(heard && asSuspicion(heard).causes).toEqual(causes)
   })
 
-  it('does not treat a stall as a cause unless it says when the stall happened', () => {
+  it('keeps the causes of a stall', () => {
     const read = (more: object) =>
       readProblemsAnswer(
         {
@@ -472,7 +472,6 @@ describe('the problem report of a node', () => {
         },
         0,
       )?.findings
-    expect(read({})).toMatchObject([{ causes: [] }])
     expect(read({ acted: [{ from: -9, until: -7 }] })).toMatchObject([
       { causes: [faults.nodeUnavailable('b')] },
     ])

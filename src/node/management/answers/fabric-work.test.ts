@@ -1,4 +1,3 @@
-import { inflateRawSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import type { StateStorage } from '../../../core/storage/index.ts'
@@ -123,16 +122,13 @@ describe('levels', () => {
     }
   })
 
-  it('are hidden from the questions of release 0.4.0, and in the history that it reads', async () => {
+  it('are listed only on request', async () => {
     const { last, start } = fabric()
-    const { history, serve, table, work } = await start('a')
+    const { serve, table, work } = await start('a')
     table.addLevels(() => [heap(100), open])
     await serve(60, '1.0.0', 8)
     expect((await work.summaries({}, last(60))).work).toMatchObject([{ ...QUOTE, operation: '' }])
     expect((await work.summaries({ all: true }, last(60))).work).toHaveLength(3)
-    const packed = history.handover()?.histories[0]?.[0]?.packed ?? ''
-    const lines = inflateRawSync(Buffer.from(packed, 'base64')).toString().split('\n')
-    expect(lines.filter((line) => line.startsWith('['))).toHaveLength(1)
   })
 })
 

@@ -9,15 +9,10 @@ const rowOf = (kind: WorkRow['kind']): WorkRow => ({
   cell: { count: 1 },
 })
 
-it('stores newer kinds in lines that the releases without them skip', () => {
-  const rows = [rowOf('dependency'), rowOf('call'), rowOf('route')]
+it('stores each row as a line of JSON, whatever its kind', () => {
+  const rows = [rowOf('call'), rowOf('dependency'), rowOf('route')]
   const lines = packRows(rows, 10_000, 'plain').split('\n')
-  const kindsOf = (read: string[]) => read.map((line) => JSON.parse(line)[0])
-  expect(kindsOf(lines.filter((line) => line.startsWith('[')))).toEqual(['call'])
-  expect(kindsOf(lines.filter((line) => line.trimStart().startsWith('[')))).toEqual([
-    'dependency',
-    'call',
-  ])
+  expect(lines.map((line) => JSON.parse(line)[0])).toEqual(['call', 'dependency', 'route'])
   expect(unpackRows(packRows(rows, 10_000))).toEqual(rows)
   expect(unpackRows(packRows([rowOf('route')], 10_000, 'plain'), 'route')).toEqual([rowOf('route')])
 })

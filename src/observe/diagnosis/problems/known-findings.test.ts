@@ -76,7 +76,9 @@ describe('findings from the facts of all nodes', () => {
       count: 3,
       detail: '',
     } as const
-    const refusals = [{ ...asked, first_at: NOW - 9, last_at: NOW - 8 }]
+    const refusals = [
+      { ...asked, first_at: NOW - 9, last_at: NOW - 8, latest_at: [NOW - 9, NOW - 9, NOW - 8] },
+    ]
     const calls = new ProblemBook(createVirtualEnv({ seed: 1 }))
     calls.update(suspected([sampleNode('a', { refusals })]))
     expect(comparedFindings([], calls.present()).known).toMatchObject([

@@ -24,9 +24,9 @@ const shown = (token: string, holder?: FoundHolder) =>
   ({ address: '10.0.0.1', authorization: `Bearer ${token}`, holder }) as Credentials
 
 describe('a caller that presents', () => {
-  it('monitoring_token is an operator, as in earlier versions, and has all permissions', () => {
+  it('monitoring_token is an admin, and has all permissions', () => {
     const actor = actors().identify(shown('secret'))
-    expect([actor.role, actor.permissions.includes('administer')]).toEqual(['operator', true])
+    expect([actor.role, actor.permissions.includes('administer')]).toEqual(['admin', true])
   })
 
   it('an expired token does not lock out others at its address, unlike one that guesses tokens', () => {
