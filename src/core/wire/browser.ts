@@ -25,7 +25,7 @@ export {
   RpcError,
   type RpcErrorObject,
 } from './errors.ts'
-export { MISSING_FUNCTION_TEXT, RETRY_AFTER_TEXT, SIZE_LIMIT_TEXT } from './fixed-texts.ts'
+export { RETRY_AFTER_TEXT, SIZE_LIMIT_TEXT } from './fixed-texts.ts'
 export {
   attributesFrom,
   attributesOfScope,
@@ -118,15 +118,13 @@ export {
   RUN_MATCH_TAG_PREFIX,
 } from './systems/event-tags.ts'
 export {
-  creationRefusalOf,
   DUPLICATE_TEXT,
   idTakenText,
   type QueueRefusalCode,
   readQueueRefusal,
 } from './systems/queue-refusals.ts'
-export { carriedPause, retryAfterMs, tooManyRequestsMs } from './systems/retry-after.ts'
+export { carriedPause, retryAfterMs } from './systems/retry-after.ts'
 export {
-  type CodeFlags,
   innermostCause,
   type JobFailureReport,
   type RestoredError,

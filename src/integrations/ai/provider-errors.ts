@@ -61,7 +61,7 @@ function hookWaitMs(error: unknown, hook: ChatOptions['retryAfterMs']): number |
 }
 
 function askedWaitMs(error: unknown): number | undefined {
-  const ms = retryAfterMs(error, Date.now(), { readsFurtherWaitForms: true })
+  const ms = retryAfterMs(error, Date.now())
   if (ms > 0) return ms
   const { code, message, statusCode } = Object(error) as ProviderError
   if (statusCode !== 429 && code !== 'rate_limit_exceeded') return undefined

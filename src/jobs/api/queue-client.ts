@@ -78,7 +78,6 @@ export abstract class QueueClient extends SendingClient {
       env,
       tracer,
       callGraph,
-      flags: this.flags,
       call: (options, fun) => this.callWith(options, fun),
     }
   }
@@ -219,7 +218,6 @@ export abstract class QueueClient extends SendingClient {
       call: spare === undefined ? call : spare.call.bind(spare, call),
       isInOwnHandler: () => own.isRunning,
       checks: this.checks,
-      flags: this.flags,
       hookSlot: this.#hookSlot,
     }
     const checked = this.checks?.consuming(queue, handle as Handler<unknown>, options)

@@ -2,8 +2,6 @@
 
 import {
   contained,
-  type DefaultFlags,
-  describeThrown,
   type Env,
   type LogScope,
   loggedMessage,
@@ -28,7 +26,6 @@ export interface ConsumerDeps {
   /** Returns whether the present code runs inside this consumer's handler. */
   isInOwnHandler?(): boolean
   readonly checks?: ContractChecks | undefined
-  readonly flags?: DefaultFlags
   readonly hookSlot?: HookSlot
   call(
     options: { readonly kwargs: Readonly<Record<string, unknown>>; readonly timeoutMs: number },
@@ -42,17 +39,11 @@ export interface ConsumerDeps {
  */
 const TIMEOUT_MS = 35_000
 
-/** Whether a node is too old for an argument. Released nodes send no code for this refusal. */
-export function lacksArgument(error: unknown, name: string): boolean {
-  return describeThrown(error).message.includes(`unexpected keyword argument '${name}'`)
-}
-
 export class ConsumerCalls {
   readonly env: Env
   readonly log: LogScope
   readonly queue: string
   readonly subscriberId: string
-  readonly flags: DefaultFlags | undefined
   readonly #deps: ConsumerDeps
   readonly #onError: ConsumeOptions['onError']
 
@@ -62,7 +53,6 @@ export class ConsumerCalls {
     this.log = env.log.scope('client.api')
     this.queue = queue
     this.subscriberId = consumerId(deps.uniqueId?.() ?? env.random.ulid(), program)
-    this.flags = deps.flags
     this.#deps = deps
     this.#onError = onError
   }
@@ -73,28 +63,13 @@ export class ConsumerCalls {
     timeoutMs = TIMEOUT_MS,
   ): Promise<unknown> {
     const ids = { queue_name: this.queue, subscriber_id: this.subscriberId }
-    return this.#call(fun, { ...ids, ...kwargs }, timeoutMs)
+    return this.#deps.call({ kwargs: { ...ids, ...kwargs }, timeoutMs }, fun)
   }
 
   /** Calls a function that takes no subscriber id. */
   askQueue(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown> {
-    return this.#call(fun, { queue_name: this.queue, ...kwargs }, TIMEOUT_MS)
-  }
-
-  /** Any request may reach a node of an earlier release, which refuses the argument `token`. */
-  #call(
-    fun: string,
-    kwargs: Readonly<Record<string, unknown>>,
-    timeoutMs: number,
-  ): Promise<unknown> {
-    if (!('token' in kwargs)) return this.#deps.call({ kwargs, timeoutMs }, fun)
-    const { token, ...others } = kwargs
-    const withoutToken = () => this.#deps.call({ kwargs: others, timeoutMs }, fun)
-    if (token === undefined) return withoutToken()
-    return this.#deps.call({ kwargs, timeoutMs }, fun).catch((error: unknown) => {
-      if (lacksArgument(error, 'token')) return withoutToken()
-      throw error
-    })
+    const named = { queue_name: this.queue, ...kwargs }
+    return this.#deps.call({ kwargs: named, timeoutMs: TIMEOUT_MS }, fun)
   }
 
   /** Passes an error to `onError`, or else logs it. Never rejects. */

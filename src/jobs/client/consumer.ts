@@ -212,8 +212,8 @@ export class QueueConsumer<T> implements Consumer {
   }
 
   /**
-   * Ends the open request for messages, so that the next message goes to another consumer. An older
-   * node cannot do that, and a message that still comes is given back.
+   * Ends the open request for messages, so that the next message goes to another consumer. A
+   * message that still comes is given back.
    */
   async #cancelReceive(receiving: Promise<void>): Promise<void> {
     const ended = () =>
@@ -366,7 +366,6 @@ export class QueueConsumer<T> implements Consumer {
       env: this.#deps.env,
       queue: this.queue,
       checks: this.#deps.checks,
-      flags: this.#deps.flags,
       publisher: this.#publisher,
       followers: this.#followers,
       consumerId: this.#calls.subscriberId,
@@ -389,7 +388,6 @@ export class QueueConsumer<T> implements Consumer {
     return new FailureHandler({
       env,
       queue: this.queue,
-      flags: this.#deps.flags,
       ask: (fun, kwargs) => this.#calls.askQueue(fun, kwargs),
       onFailed: (job, failure) => {
         const around = this.#deps.hookSlot?.hooks?.aroundEnded(this.#forHooks, failure)

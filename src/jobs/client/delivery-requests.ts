@@ -13,7 +13,6 @@ import {
   thrownClassOf,
   workflowOfQueue,
 } from '../../core/wire/browser.ts'
-import { lacksJobs } from './job-followers.ts'
 import { countedFailures } from './storage-failures.ts'
 
 /** A worker that gave up sooner would lose the results of steps to a restart of the storage. */
@@ -61,24 +60,6 @@ export class DeliveryRequests<Message extends JobDelivery = JobDelivery> {
     const { attempt, consumerId, messageId, token } = this.message
     const claim = { job_id: messageId, subscriber_id: consumerId, attempt, token }
     return this.message.ask(fun, { ...claim, ...kwargs }) as Promise<Answer>
-  }
-
-  /** Calls a function that older nodes lack. On such a node, it rejects with `tooOld(cause)`. */
-  async askNewer<Answer>(
-    fun: string,
-    kwargs: object,
-    tooOld: (cause: unknown) => Error,
-  ): Promise<Answer> {
-    try {
-      return await this.ask(fun, kwargs)
-    } catch (error) {
-      if (!isUnknownToNode(error)) throw error
-    }
-    // All functions of queues are missing while their only node restarts.
-    await this.message.ask('queue_job_status', { job_ids: [this.message.messageId] })
-    return this.ask<Answer>(fun, kwargs).catch((cause: unknown) => {
-      throw isUnknownToNode(cause) ? tooOld(cause) : cause
-    })
   }
 
   /** @param request Resolves with false if the storage says that the delivery is over. */
@@ -129,12 +110,6 @@ export function mayPass(error: unknown): boolean {
     return !MISTAKES.includes(thrownClassOf(error))
   const isBusy = error instanceof TooManyPendingError || error instanceof SendBufferFullError
   return isBusy || isTransientError(error, true)
-}
-
-/** An older node either lacks a new function, or does not count it among a consumer's rights. */
-export function isUnknownToNode(error: unknown): boolean {
-  const code = error instanceof RpcError ? error.rpcCode : undefined
-  return lacksJobs(error) || code === RPC_CODES.commandNotFound || code === RPC_CODES.forbidden
 }
 
 /** Returns whether a request has failed for a reason that another delivery may not meet. */

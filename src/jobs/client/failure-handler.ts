@@ -4,7 +4,7 @@
  */
 
 import { type Cancel, contained, type Env } from '../../core/base/index.ts'
-import { type CodeFlags, RPC_CODES, RpcError, thrownClassOf } from '../../core/wire/browser.ts'
+import { RPC_CODES, RpcError, thrownClassOf } from '../../core/wire/browser.ts'
 import { JOB_FAILURE_LEASE_SECONDS, type JobFailure } from '../wire/browser.ts'
 import type { FailedJob } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
@@ -20,7 +20,6 @@ const RENEWAL_MS = (JOB_FAILURE_LEASE_SECONDS * 1000) / 3
 export interface FailureHandlerDeps {
   readonly env: Pick<Env, 'random'> & Pick<HandlerEnv, 'timeLimit' | 'timers'>
   readonly queue: string
-  readonly flags: CodeFlags | undefined
   ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
   onFailed(job: FailedJob, failure: JobFailure<unknown>): unknown
   onError(error: unknown): void
@@ -72,7 +71,7 @@ export class FailureHandler {
     const { attempts, job_id: id, payload, receipt } = failure
     const settle = (isHandled: boolean) =>
       ask('queue_job_settle_failure', { job_id: id, receipt, is_handled: isHandled })
-    const error = jobErrorOf(queue, failure, this.#deps.flags)
+    const error = jobErrorOf(queue, failure)
     const stopRenewing = env.timers.every(RENEWAL_MS, () => settle(false).catch(() => {}))
     this.isBusy = true
     try {

@@ -6,9 +6,7 @@ import {
   callerLabel,
   claimsOf,
   closeScope,
-  type DefaultFlags,
   depthIn,
-  describeThrown,
   type Env,
   isThenable,
   type NestedWork,
@@ -20,7 +18,6 @@ import {
   type WorkScope,
   WorkSite,
 } from '../../core/base/index.ts'
-import { CommandNotFoundError } from '../../core/client/errors.ts'
 import { processTraced } from '../../core/client/traced-call.ts'
 import { attributesOfScope, type CaseAttribute, workflowOfQueue } from '../../core/wire/browser.ts'
 import type { BatchHandler } from './batch-consumer.ts'
@@ -88,7 +85,6 @@ export class HandlerScope implements WorkScope {
 const REPORTED_MS_MIN = 5
 /** Nodes keep only a sample, so a busy consumer describes only some successes and some failures. */
 const DESCRIBING_RATE = { ratePerSecond: 20, burst: 100 }
-const UNKNOWN_ATTRIBUTES = "unexpected keyword argument 'attributes'"
 
 class HandlerReports {
   readonly #call: CallFunction
@@ -101,8 +97,6 @@ class HandlerReports {
   readonly #failures: TokenBucket
   /** Once a handler has set an attribute, the lack of one says something too. */
   #hasAttributes = false
-  /** What the node has turned out to accept. Earlier releases refuse attributes, or any report. */
-  #accepted: 'attributes' | 'steps' | 'nothing' = 'attributes'
 
   constructor({ call, env }: HandlerScopesDeps, queue: string) {
     this.#call = call
@@ -153,7 +147,7 @@ class HandlerReports {
     closeScope(scope, failure === undefined)
     // A batch shares its calls among its messages, so none of them has an own time.
     const [message] = messages
-    if (message === undefined || messages.length > 1 || this.#accepted === 'nothing') return
+    if (message === undefined || messages.length > 1) return
     const { nested } = scope
     this.#hasAttributes ||= scope.attributes !== undefined
     const isDescribed = this.#isOfRuns ? scope.describeRun !== undefined : this.#hasAttributes
@@ -165,7 +159,7 @@ class HandlerReports {
     const wantsAttributes = isDescribed || (failure !== undefined && !this.#isOfRuns)
     // Whether a case is described must not depend on its steps, or the sample would not be fair.
     const bucket = failure ? this.#failures : this.#successes
-    const hasAttributes = this.#accepted === 'attributes' && wantsAttributes && bucket.tryTake()
+    const hasAttributes = wantsAttributes && bucket.tryTake()
     if (!hasSteps && !hasAttributes) return
     const kwargs = {
       queue_name: this.#queue,
@@ -174,10 +168,8 @@ class HandlerReports {
       steps: nested?.listed() ?? [],
       ...(hasAttributes && { attributes: attributesOf(scope, failure?.error) }),
     }
-    this.#call({ kwargs }, 'queue_note_work').catch((error: unknown) => {
-      if (error instanceof CommandNotFoundError) this.#accepted = 'nothing'
-      else if (describeThrown(error).message.includes(UNKNOWN_ATTRIBUTES)) this.#accepted = 'steps'
-    })
+    // A lost report costs only some measurements.
+    this.#call({ kwargs }, 'queue_note_work').catch(() => {})
   }
 }
 
@@ -191,7 +183,6 @@ export interface HandlerScopesDeps {
   readonly env: Pick<Env, 'clock'>
   readonly tracer: Tracer | undefined
   readonly callGraph: boolean
-  readonly flags?: DefaultFlags
   readonly call: CallFunction
 }
 
@@ -207,7 +198,7 @@ export class HandlerScopes {
 
   /** @param isOfWorker Whether the handler is that of a workflow, which enters its own trace. */
   constructor(deps: HandlerScopesDeps, queue: string, isOfWorker = false) {
-    this.#isOfWorker = isOfWorker && deps.flags?.boundsTraces === true
+    this.#isOfWorker = isOfWorker
     this.#deps = deps
     this.#queue = queue
   }

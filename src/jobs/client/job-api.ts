@@ -106,8 +106,7 @@ export interface JobStatus<Result = unknown, Progress = string> {
 export interface Job<Result = unknown, Chunk = unknown, Report = string> extends JobId {
   /**
    * Whether `submit` added the job. It is false if the queue already knew the id. It is undefined
-   * for a handle from `job()`, for a job submitted in a transaction, and on a node of release
-   * 0.3.0.
+   * for a handle from `job()`, and for a job submitted in a transaction.
    */
   readonly isNew?: boolean | undefined
   /**
@@ -146,7 +145,7 @@ export interface Job<Result = unknown, Chunk = unknown, Report = string> extends
    * aborted. The job is not delivered again, and its result is discarded. A run of a workflow
    * cleans up first, and ends later.
    * @param reason The reason reported to callers that are waiting for the job.
-   * @returns False if the job had already ended or is unknown. With `defaults: '0.6'`, cancelling
+   * @returns False if the job had already ended or is unknown. Cancelling
    *   an unknown run rejects with `JobNotFoundError`.
    */
   cancel(reason?: string, options?: JobCancelOptions): Promise<boolean>

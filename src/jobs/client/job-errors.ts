@@ -1,7 +1,7 @@
 /** The base class of the errors for a job that ended without a result. */
 
-import { type DefaultFlags, ownTraceKey, withTraceId } from '../../core/base/index.ts'
-import { type CodeFlags, MpregError, restoredError } from '../../core/wire/browser.ts'
+import { ownTraceKey, withTraceId } from '../../core/base/index.ts'
+import { MpregError, restoredError } from '../../core/wire/browser.ts'
 import { type JobReport, type JobState, RUN_TIMED_OUT } from '../wire/browser.ts'
 
 export abstract class JobError extends MpregError {
@@ -76,13 +76,12 @@ const ENDINGS: Partial<Record<JobState, Ending>> = {
 export function jobErrorOf(
   queue: string,
   report: Pick<JobReport, 'error' | 'error_details' | 'job_id' | 'state' | 'trace_id'>,
-  flags?: CodeFlags & Partial<Pick<DefaultFlags, 'printsTraceIds'>>,
 ): JobError {
   const [Class, ending] = ENDINGS[report.state] ?? [JobFailedError, 'failed']
-  const options = report.error_details && { cause: restoredError(report.error_details, flags) }
+  const options = report.error_details && { cause: restoredError(report.error_details) }
   const error = new Class(queue, report.job_id, ending, report.error ?? report.state, options)
   const traceKey = report.trace_id ?? ownTraceKey(queue, report.job_id)
-  if (report.state === 'failed') withTraceId(error, traceKey, flags?.printsTraceIds)
+  if (report.state === 'failed') withTraceId(error, traceKey, true)
   return Object.assign(error, report.error === RUN_TIMED_OUT && { details: { timedOut: true } })
 }
 

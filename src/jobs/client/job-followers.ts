@@ -9,13 +9,7 @@ import {
   OperationRefusedError,
   TooManyPendingError,
 } from '../../core/client/errors.ts'
-import {
-  copyValue,
-  MISSING_FUNCTION_TEXT,
-  RPC_CODES,
-  RpcError,
-  thrownClassOf,
-} from '../../core/wire/browser.ts'
+import { copyValue, RPC_CODES, RpcError, thrownClassOf } from '../../core/wire/browser.ts'
 import { isOpenJob, type JobReport, PAST_VERSION } from '../wire/browser.ts'
 import type { JobId } from './job-api.ts'
 
@@ -107,8 +101,8 @@ export class JobFollowers {
   }
 
   /**
-   * A node answers immediately if the job is hidden from the user, if several queues have its
-   * name, or if the node runs an earlier release. The other jobs then go on in a poll that waits.
+   * A node answers immediately if the job is hidden from the user, or if several queues have its
+   * name. The other jobs then go on in a poll that waits.
    */
   #pause(queue: string, follower: Follower): void {
     if (!this.#remove(queue, follower) || this.#paused.set(follower, queue).size > 1) return
@@ -204,14 +198,13 @@ export function isRetryable(error: unknown, wasSeen: boolean): boolean {
 }
 
 /**
- * Returns whether a job request failed because the queue is on a node whose release does not
- * support jobs.
+ * Returns whether a job request failed because no node has queues, or because the queue is on a
+ * Python node, which has no jobs.
  */
-export function lacksJobs(error: unknown): boolean {
+function lacksJobs(error: unknown): boolean {
   if (error instanceof CommandNotFoundError) return true
   if (!(error instanceof RpcError)) return false
   const named = (error.explanation as { readonly missing_function?: unknown } | null)
     ?.missing_function
-  // A node of release 0.3.0 names the function only in its message.
-  return String(named ?? MISSING_FUNCTION_TEXT.read(error.message)).startsWith('queue_job_')
+  return String(named).startsWith('queue_job_')
 }

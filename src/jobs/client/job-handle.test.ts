@@ -25,7 +25,7 @@ function setUp() {
   const { env, logged, steadyEnv } = loggingEnv()
   const node = scriptedCalls(env)
   const send = vi.fn(async () => 'sent')
-  const jobs = new Jobs(steadyEnv, node.call, send, { flags: { keepsNumericCodes: true } })
+  const jobs = new Jobs(steadyEnv, node.call, send, {})
   return { env, logged, node, send, jobs, job: jobs.submitted('q', 'j') }
 }
 

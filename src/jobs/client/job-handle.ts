@@ -10,12 +10,7 @@ import {
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import { RequestTimeoutError } from '../../core/client/errors.ts'
-import {
-  type CodeFlags,
-  InvalidOptionError,
-  thrownClassOf,
-  userJobId,
-} from '../../core/wire/browser.ts'
+import { InvalidOptionError, thrownClassOf, userJobId } from '../../core/wire/browser.ts'
 import { isOpenJob, type JobReport } from '../wire/browser.ts'
 import { checkHandleOptions } from './check-handle-options.ts'
 import type {
@@ -62,7 +57,6 @@ export async function onceMoved<T>(
 /** What a handle needs to know of its application. */
 export interface HandleProgram {
   readonly checks?: ContractChecks | undefined
-  readonly flags: CodeFlags
 }
 
 /** Creates the job handles of a client, and holds the state that they share. */
@@ -71,10 +65,8 @@ export class JobHandles {
   readonly call: CallForJobs
   readonly followers: JobFollowers
   readonly checks: ContractChecks | undefined
-  readonly flags: CodeFlags
 
-  constructor(env: LiteEnv, call: CallForJobs, { checks, flags }: HandleProgram) {
-    this.flags = flags
+  constructor(env: LiteEnv, call: CallForJobs, { checks }: HandleProgram) {
     this.checks = checks
     this.env = env
     this.call = call
@@ -86,7 +78,8 @@ export class JobHandles {
   }
 
   handle<R>(queue: string, given: string, owner?: JobOwner): Job<R> {
-    // Released versions ignored a third argument, such as the index that `map` passes.
+    if (owner !== undefined && typeof owner !== 'object')
+      throw new InvalidOptionError('the third argument of a job must be an object, as in { user }')
     const user = owner?.user
     if (user !== undefined) checkName('the option user', user)
     const id = user !== undefined && typeof given === 'string' ? userJobId(user, given) : given
@@ -128,7 +121,7 @@ class JobHandle<R> implements Job<R> {
         : this.#jobs.env.timers.after(timeoutMs, () => end.reject(this.#timedOut(timeoutMs)))
     try {
       const report = await unlessAborted(end.promise, signal)
-      if (report.state !== 'completed') throw jobErrorOf(this.queue, report, this.#jobs.flags)
+      if (report.state !== 'completed') throw jobErrorOf(this.queue, report)
       return this.#statusOf(report).result as R
     } finally {
       stop()

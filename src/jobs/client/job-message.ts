@@ -6,7 +6,6 @@
 import { type Cancel, describeThrown, type Env, type User } from '../../core/base/index.ts'
 import { DeliveryEndedError } from '../../core/client/errors.ts'
 import {
-  type CodeFlags,
   copyValue,
   encodeJson,
   MpregError,
@@ -56,7 +55,6 @@ export interface JobLink {
   readonly env: Env
   readonly queue: string
   readonly checks: OutputChecks | undefined
-  readonly flags: CodeFlags | undefined
   readonly publisher: OutputPublisher
   readonly followers: JobFollowers
   readonly consumerId: string
@@ -172,7 +170,7 @@ export class JobMessage<T> extends HandledMessage<T> {
         state,
       } of page) {
         const value = state === 'completed' ? (result as R) : undefined
-        const cause = thrown && { cause: restoredError(thrown, this.#link.flags) }
+        const cause = thrown && { cause: restoredError(thrown) }
         all.push({ queue, id, state, result: value, error: error ?? undefined, ...cause })
       }
     }

@@ -3,8 +3,8 @@
  * loop travel in one call. Each job has its own answer, and the client calls
  * {@link JobSubmitter.flush} before any other request or message, so nothing overtakes them.
  *
- * Batches begin once a node has invited them in the answer to a single job. Nodes of release 0.3.0
- * never do, and no node invites a logged-in user.
+ * Batches begin once a node has invited them in the answer to a single job. No node invites a
+ * logged-in user.
  */
 import { currentScope, outsideScopes } from '../../core/base/index.ts'
 import { CommandNotFoundError } from '../../core/client/errors.ts'

@@ -3,13 +3,13 @@
 import type { Random } from '../../core/base/index.ts'
 import { backoffMs, type Env } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
-import { OperationRefusedError, RequestTimeoutError } from '../../core/client/errors.ts'
+import { RequestTimeoutError } from '../../core/client/errors.ts'
 import { InvalidOptionError, ownerOfJob, userJobId } from '../../core/wire/browser.ts'
 import type { JobDetails, JobPage } from '../wire/browser.ts'
 import { JOB_HEADER } from '../wire/browser.ts'
 import { checkJobOptions } from './check-job-options.ts'
 import type { JobListing, SubmitOptions } from './job-api.ts'
-import { type CallForJobs, lacksJobs } from './job-followers.ts'
+import { type CallForJobs } from './job-followers.ts'
 import { checkJob, type HandleProgram, JobHandles, onceMoved } from './job-handle.ts'
 import { JobSubmitter, type ReceivedSubmitAnswer } from './job-submitter.ts'
 import { problemText } from './problem-texts.ts'
@@ -105,13 +105,7 @@ export class Jobs extends JobHandles {
     for (let tries = 1; clock.monotonic() < endMs; tries++) {
       const answer = await onceMoved(this.env, () =>
         this.call(request, 'queue_job_start_or_signal'),
-      ).catch((cause: unknown) => {
-        if (!lacksJobs(cause)) throw cause
-        throw new OperationRefusedError(
-          problemText('node is too old for startOrSignal', `${queue_name}`),
-          { cause },
-        )
-      })
+      )
       if (!(answer as { is_ending?: true }).is_ending) return answer as ReceivedSubmitAnswer
       const delayMs = backoffMs(ENDING_POLLS, tries, random.next())
       await new Promise<void>((resolve) => timers.after(delayMs, resolve))

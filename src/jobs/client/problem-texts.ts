@@ -32,8 +32,6 @@ const TEXTS = {
     `the input of continueAsNew has ${length} characters as JSON, and the limit is ${JOB_RESULT_CHARACTERS_MAX}: pass a reference to the data instead`,
   'run crashes its workers': (run: string, crashes: number) =>
     `run ${run} has lost its worker ${crashes} times in a row without storing a step, also when it ran alone. Its next step probably crashes or blocks the process: correct that, and then retry the run`,
-  'node is too old for continueAsNew': (why: string) =>
-    `continueAsNew needs nodes of release 0.5.0 or later (${why}): upgrade them`,
   'record is lost': (step: string) =>
     `the record of step '${step}' was not found again: rename the step`,
   'retryDelayMs has thrown': (step: string, why: string) =>
@@ -54,8 +52,6 @@ const TEXTS = {
     `message ${id} is not a job, so it has no output: use submit instead of send`,
   'message is not extended': (queue: string, id: string, why: string) =>
     `queue ${queue} did not extend message ${id}, and the consumer will retry: ${why}`,
-  'queue cannot extend messages': (queue: string, why: string) =>
-    `queue ${queue} does not extend messages, and delivers them again after their visibility timeout: ${why}`,
   'progress is not stored': (queue: string, id: string, why: string) =>
     `progress of message ${id} of queue ${queue} was not stored: ${why}`,
   'message may be delivered again': (queue: string, id: unknown) =>
@@ -92,8 +88,6 @@ const TEXTS = {
     `run ${run} has been erased, so its id cannot be used yet: choose another id`,
   'repeat the transaction': () =>
     'another transaction has used the same ids or keys in another order; roll back, and repeat the transaction',
-  'node is too old for startOrSignal': (queue: string) =>
-    `startOrSignal needs nodes of release 0.6.0 or later that have ${queue}: upgrade them, or use start and signal`,
   'signal is not sent to a run that is ending': (run: string, limit: number) =>
     `the signal was not sent, because run ${run} has been ending for ${limit} ms: check its cleanup and its hooks`,
   'submit takes either after or transaction': () =>
@@ -102,18 +96,13 @@ const TEXTS = {
   'was taken back': () => 'was taken back, and another consumer may have it',
   'returns to the queue': () => 'returns to the queue, because the client was closed',
   'queue is not in PostgreSQL': () => 'its node does not keep it in PostgreSQL',
-  'database has no node': () => 'no node of this release uses that database',
-  'node is too old for output': () =>
-    'output needs nodes of release 0.5.0 or later: upgrade the node of its queue',
+  'database has no node': () => 'no node uses that database',
   'workflow is invalid': (problem: string) =>
     `${problem}, and then retry the run; its stored steps are kept`,
   'step cannot use its job': (step: string, verb: string, why: string, remedy: string) =>
     `step '${step}' cannot ${verb} its job (${why}): ${remedy}`,
   workflow: (workflow: string, advice: string) =>
     `workflow ${workflow}: ${advice}. Further such cases are not reported`,
-  'Retry-After is ignored': (queue: string) =>
-    `queue ${queue}: a job has failed with a Retry-After, which is ignored, so the job may use up its retries too early. To let it wait, give this node or client defaults: '0.6' or later. Further such cases are not reported`,
-  'node is too old': (request: string) => `${request} needs nodes of release 0.6.0: upgrade them`,
   'output is refused': (id: string, why: string) => `the output of job ${id} was refused: ${why}`,
 }
 

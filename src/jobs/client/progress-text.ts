@@ -1,5 +1,5 @@
 /**
- * Progress travels as text, so that every release passes it on. A string is sent as it is. Any
+ * Progress travels and is stored as text. A string is sent as it is. Any
  * other value is sent as a record separator followed by JSON, as in RFC 7464.
  */
 import { encodeJson, parseJson } from '../../core/wire/browser.ts'

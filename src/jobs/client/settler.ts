@@ -1,6 +1,6 @@
 /**
  * Tells the queue how each message of a consumer has ended. It acknowledges messages and completes
- * jobs in batches, gives failed ones back, and falls back to what older releases understand.
+ * jobs in batches, and gives failed ones back.
  */
 import { backOff, describeThrown } from '../../core/base/index.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
@@ -22,7 +22,6 @@ import { keyIdInToken } from '../wire/browser.ts'
 import { retryOf } from './backoff.ts'
 import type { ConsumeOptions } from './consumer-api.ts'
 import { type ConsumerCalls, isConnectionError } from './consumer-calls.ts'
-import { lacksJobs } from './job-followers.ts'
 import { JobMessage } from './job-message.ts'
 import { problemText } from './problem-texts.ts'
 import { HandledMessage } from './queued-message.ts'
@@ -42,8 +41,6 @@ const COMPLETION_CHARACTERS = 36
  * The maximum number of attempts to send an acknowledgement when the connection keeps being lost.
  */
 const SETTLE_ATTEMPTS = 5
-/** How long a consumer does without a function that a node has refused. */
-const UPGRADE_CHECK_MS = 60_000
 
 export class Settler<T> {
   readonly #calls: ConsumerCalls
@@ -54,13 +51,6 @@ export class Settler<T> {
   /** The jobs that were completed in this turn, and the size of their results. */
   #completed: Completion[] = []
   #completedCharacters = 0
-  #canCompleteMany = true
-  /** Until this monotonic time, failed jobs are rejected without their stack traces. */
-  #sendsErrorsFromMs = Number.NEGATIVE_INFINITY
-  #hints: RejectionHints | undefined
-  /** Nodes of older releases accept acknowledgements only one at a time. */
-  #canAcknowledgeMany = true
-  #hasWarnedOfRetryAfter = false
 
   /** @param end Called when the request of `acknowledge` or `complete` is over for a message. */
   constructor(calls: ConsumerCalls, options: ConsumeOptions, end: (work: Work) => void) {
@@ -128,15 +118,10 @@ export class Settler<T> {
     const isRefused = retry?.requeue === false
     if (!(message instanceof JobMessage)) {
       hooked?.failed(error, { isFinal: isRefused || hooked.isLastAttempt })
-      this.#hints ??= new RejectionHints(this.#calls)
-      const hints = this.#hints
-      return this.#settle('queue_nack', rejection, false, () => hints.reject(rejection, error))
+      return this.#settle('queue_nack', { ...rejection, ...this.#hintsOf(error) })
     }
     const { clock, random } = this.#calls.env
-    const nowMs = clock.wall() * 1000
-    const { flags } = this.#calls
-    const askedMs = flags?.waitsForRetryAfter ? retryAfterMs(error, nowMs, flags) : 0
-    if (!flags?.waitsForRetryAfter && retry?.requeue !== false) this.#warnOfRetryAfter(error, nowMs)
+    const askedMs = retryAfterMs(error, clock.wall() * 1000)
     const report: JobFailureReport = {
       ...storedError(error),
       ...(askedMs > 0 && message.attempt <= POSTPONED_MAX.count && { is_postponed: true }),
@@ -147,26 +132,25 @@ export class Settler<T> {
       const seconds = spreadOut(askedMs, random.next()) / 1000
       rejection.delay_seconds = Math.max(seconds, rejection.delay_seconds ?? 0)
     }
-    if (!(await this.#failJob(rejection, report))) await this.#settle('queue_nack', rejection)
+    // The plain rejection lacks the error, but it is repeated until the connection is back.
+    await this.#calls
+      .ask('queue_job_fail', { ...rejection, error: report })
+      .catch(() => this.#settle('queue_nack', rejection))
   }
 
-  /** Rejects a job together with its error. Resolves with false if `queue_nack` must do it. */
-  async #failJob(
-    rejection: Readonly<Record<string, unknown>>,
-    error: JobFailureReport,
-  ): Promise<boolean> {
-    const { clock } = this.#calls.env
-    if (clock.monotonic() < this.#sendsErrorsFromMs) return false
-    try {
-      await this.#calls.ask('queue_job_fail', { ...rejection, error })
-      return true
-    } catch (refusal) {
-      // A node of an earlier release lacks the function, or does not grant it to a consumer.
-      const isForbidden = refusal instanceof RpcError && refusal.rpcCode === RPC_CODES.forbidden
-      if (isForbidden || lacksJobs(refusal))
-        this.#sendsErrorsFromMs = clock.monotonic() + UPGRADE_CHECK_MS
-      return false
-    }
+  /**
+   * Returns the hints for the diagnosis that go with a message's rejection: the stack frame in
+   * which its handler threw, and the innermost cause of the error.
+   */
+  #hintsOf(thrown: unknown): { readonly frame?: string; readonly cause?: string } {
+    const frame = frameOf(storedError(thrown))
+    const shown = innermostCause(thrown)
+    const { errors } = this.#calls.log
+    // The node gets only the message of this error, and a strict form needs its class and its code.
+    const cause = errors?.isStrict
+      ? errors.text(errorLine(thrown), thrown)
+      : !Object.is(shown, thrown) && errorLine(shown)
+    return { ...(frame && { frame }), ...(cause && { cause }) }
   }
 
   /** Acknowledges a job with its result, together with the others of this turn. */
@@ -186,21 +170,18 @@ export class Settler<T> {
     this.#completed = []
     this.#completedCharacters = 0
     // A request has one reply, which would wait for the slowest lookup of an encryption key.
-    const batches = this.#calls.flags?.passesSlowKeyLookups ? byEncryptionKey(done) : [done]
-    for (const batch of batches) void this.#completeAll(batch)
+    for (const batch of byEncryptionKey(done)) void this.#completeAll(batch)
   }
 
   /** Completes jobs in one request if possible, or else individually. Never rejects. */
   async #completeAll(done: readonly Completion[]): Promise<void> {
-    const isBatch = done.length > 1 && this.#canCompleteMany
-    if (!isBatch || !(await this.#completeTogether(done))) {
-      const isRepeated = isBatch && this.#canCompleteMany
-      await Promise.all(done.map((one) => this.#completeAlone(one, isRepeated)))
-    }
+    const isBatch = done.length > 1
+    if (!isBatch || !(await this.#completeTogether(done)))
+      await Promise.all(done.map((one) => this.#completeAlone(one, isBatch)))
     for (const { work } of done) this.#end(work)
   }
 
-  #completeAlone({ result, work }: Completion, isRepeated = false): Promise<void> {
+  #completeAlone({ result, work }: Completion, isRepeated: boolean): Promise<void> {
     const { attempt, messageId: job_id, token } = work
     return this.#settle('queue_job_complete', { job_id, attempt, token, result }, isRepeated)
   }
@@ -216,13 +197,7 @@ export class Settler<T> {
         this.#logDroppedResult(id)
       return true
     } catch (error) {
-      if (isConnectionError(error) || error instanceof SendBufferFullError) return false
-      if (hasQueueFailed(error) && !lacksJobs(error)) {
-        void this.#calls.report(error)
-        return true
-      }
-      this.#canCompleteMany = false
-      return false
+      return this.#reportIfQueueFailed(error)
     }
   }
 
@@ -239,19 +214,13 @@ export class Settler<T> {
 
   /** Acknowledges messages in one request if possible, or else individually. Never rejects. */
   async #acknowledgeAll(done: readonly Work[]): Promise<void> {
-    const areSettled = this.#canAcknowledgeMany && (await this.#acknowledgeTogether(done))
-    // If the node supports batch acknowledgements, the failed request may already have been
-    // counted. If it does not, nothing was counted.
-    const isRepeated = this.#canAcknowledgeMany
-    if (!areSettled) await Promise.all(done.map((work) => this.#acknowledgeAlone(work, isRepeated)))
+    if (!(await this.#acknowledgeTogether(done)))
+      await Promise.all(done.map((work) => this.#acknowledgeAgain(work)))
     for (const work of done) this.#end(work)
   }
 
-  #acknowledgeAlone(
-    { attempt, messageId, token }: DeliveryClaim,
-    isRepeated = false,
-  ): Promise<void> {
-    return this.#settle('queue_ack', { message_id: messageId, attempt, token }, isRepeated)
+  #acknowledgeAgain({ attempt, messageId, token }: DeliveryClaim): Promise<void> {
+    return this.#settle('queue_ack', { message_id: messageId, attempt, token }, true)
   }
 
   /**
@@ -269,16 +238,21 @@ export class Settler<T> {
       for (const messageId of late) this.#warnLate(messageId)
       return true
     } catch (error) {
-      if (isConnectionError(error)) return false
-      // The queue tried and failed, for example because its disk is full. If asked again, it would
-      // only answer that it is no longer waiting for these messages.
-      if (hasQueueFailed(error)) {
-        void this.#calls.report(error)
-        return true
-      }
-      this.#canAcknowledgeMany = false
-      return false
+      return this.#reportIfQueueFailed(error)
     }
+  }
+
+  /**
+   * Returns true if the queue tried and failed, for example because its disk is full. If asked
+   * again, it would only answer that it is no longer waiting for these messages.
+   */
+  #reportIfQueueFailed(error: unknown): boolean {
+    const hasFailed = error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed
+    if (hasFailed && !isConnectionError(error)) {
+      void this.#calls.report(error)
+      return true
+    }
+    return false
   }
 
   /**
@@ -286,17 +260,15 @@ export class Settler<T> {
    * the message by itself.
    * @param isRepeated Whether the queue may already have counted an earlier request whose answer
    *   was lost.
-   * @param ask Makes the request, if it takes more than a plain call.
    */
   async #settle(
     fun: 'queue_ack' | 'queue_job_complete' | 'queue_nack',
     kwargs: Readonly<Record<string, unknown>>,
     isRepeated = false,
-    ask = () => this.#calls.ask(fun, kwargs),
   ): Promise<void> {
     for (let left = SETTLE_ATTEMPTS; left > 0; left--) {
       try {
-        const answer = (await ask()) as {
+        const answer = (await this.#calls.ask(fun, kwargs)) as {
           readonly acknowledged?: boolean
         }
         if (answer.acknowledged !== false) return
@@ -313,19 +285,10 @@ export class Settler<T> {
           await backOff(this.#calls.env, 1)
           continue
         }
-        // The job is now on a node whose release has no jobs. There it is an ordinary message.
-        if (fun === 'queue_job_complete' && lacksJobs(error))
-          return this.#settle('queue_ack', { message_id: kwargs.job_id, attempt: kwargs.attempt })
         if (!(error instanceof ClientClosedError)) void this.#calls.report(error)
         return
       }
     }
-  }
-
-  #warnOfRetryAfter(error: unknown, nowMs: number): void {
-    if (this.#hasWarnedOfRetryAfter || retryAfterMs(error, nowMs) === 0) return
-    this.#hasWarnedOfRetryAfter = true
-    this.#calls.log.warn(problemText('Retry-After is ignored', this.#calls.queue))
   }
 
   #warnLate(messageId: unknown): void {
@@ -352,52 +315,4 @@ function byEncryptionKey(done: readonly Completion[]): Iterable<readonly Complet
 function withToken(entry: unknown[], { token }: DeliveryClaim): unknown[] {
   if (token !== undefined) entry.push(token)
   return entry
-}
-
-function hasQueueFailed(error: unknown): boolean {
-  return error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed
-}
-
-const UNKNOWN_HINT = /unexpected keyword argument '(?:cause|frame)'/
-
-interface TakenHints {
-  readonly takes_cause?: boolean
-  readonly takes_frame?: boolean
-}
-
-/**
- * Adds two hints for the diagnosis to a message's rejection: the stack frame in which its handler
- * threw, and the innermost cause of the error. Earlier releases refuse these arguments, so each is
- * sent only while the node says that it takes it. The first cause is sent without that promise,
- * because it may be the only one, and a refusal merely costs a second request.
- */
-class RejectionHints {
-  readonly #calls: ConsumerCalls
-  /** What the answer to the latest rejection has said. */
-  #taken: TakenHints = { takes_cause: true }
-
-  constructor(calls: ConsumerCalls) {
-    this.#calls = calls
-  }
-
-  /** Calls `queue_nack`, and returns its answer. */
-  async reject(kwargs: Readonly<Record<string, unknown>>, thrown: unknown): Promise<unknown> {
-    const frame = this.#taken.takes_frame && frameOf(storedError(thrown))
-    const shown = this.#taken.takes_cause ? innermostCause(thrown) : thrown
-    const { errors } = this.#calls.log
-    // The node gets only the message of this error, and a strict form needs its class and its code.
-    const cause =
-      errors?.isStrict && this.#taken.takes_cause
-        ? errors.text(errorLine(thrown), thrown)
-        : !Object.is(shown, thrown) && errorLine(shown)
-    try {
-      const hinted = { ...kwargs, ...(frame && { frame }), ...(cause && { cause }) }
-      this.#taken = (await this.#calls.ask('queue_nack', hinted)) as TakenHints
-    } catch (error) {
-      if (!UNKNOWN_HINT.test(describeThrown(error).message)) throw error
-      // The node runs an earlier release.
-      this.#taken = (await this.#calls.ask('queue_nack', kwargs)) as TakenHints
-    }
-    return this.#taken
-  }
 }

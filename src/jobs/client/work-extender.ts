@@ -5,7 +5,7 @@
  */
 import { type DeadlineHandle, DeadlineQueue, type Env } from '../../core/base/index.ts'
 
-/** Names one delivery of a message. Older nodes give it no token. */
+/** Names one delivery of a message. */
 export interface DeliveryClaim {
   readonly messageId: string
   readonly attempt: number

@@ -2,11 +2,7 @@
 
 import { describeThrown } from '../../core/base/index.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
-import {
-  ClientClosedError,
-  CommandNotFoundError,
-  DeliveryEndedError,
-} from '../../core/client/errors.ts'
+import { ClientClosedError, DeliveryEndedError } from '../../core/client/errors.ts'
 import { type ConsumerCalls, isConnectionError } from './consumer-calls.ts'
 import { problemText } from './problem-texts.ts'
 import { progressText } from './progress-text.ts'
@@ -16,8 +12,6 @@ import type { DeliveryClaim, Work } from './work-extender.ts'
 export class WorkReports {
   readonly #calls: ConsumerCalls
   readonly #checks: ContractChecks | undefined
-  /** Nodes of older releases cannot extend the visibility timeout of a message. */
-  #canExtend = true
 
   constructor(calls: ConsumerCalls, checks: ContractChecks | undefined) {
     this.#checks = checks
@@ -29,7 +23,6 @@ export class WorkReports {
    * more. Never rejects.
    */
   async extend(work: Work): Promise<boolean | 'retry'> {
-    if (!this.#canExtend) return false
     const { attempt, messageId, token } = work
     const lose = (why: string): false => {
       work.handled?.abort(
@@ -49,16 +42,11 @@ export class WorkReports {
       if (isConnectionError(error)) return true
       if (error instanceof ClientClosedError) return lose(problemText('returns to the queue'))
       const why = describeThrown(error).message
-      if (!(error instanceof CommandNotFoundError)) {
-        if (!work.isRetrying)
-          this.#calls.log.warn(
-            problemText('message is not extended', this.#calls.queue, messageId, why),
-          )
-        return isStorageFailure(error) ? 'retry' : true
-      }
-      this.#canExtend = false
-      this.#calls.log.warn(problemText('queue cannot extend messages', this.#calls.queue, why))
-      return false
+      if (!work.isRetrying)
+        this.#calls.log.warn(
+          problemText('message is not extended', this.#calls.queue, messageId, why),
+        )
+      return isStorageFailure(error) ? 'retry' : true
     }
   }
 

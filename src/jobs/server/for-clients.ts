@@ -3,7 +3,7 @@
  * of a node, but no fabric and no background work. Each call has done all its work when it returns.
  */
 
-import type { DefaultsRelease, Env } from '../../core/base/index.ts'
+import type { Env } from '../../core/base/index.ts'
 import type { Keyring } from '../encryption/index.ts'
 import type { ClientStore } from '../storage/index.ts'
 import type { OwnDeployment } from './deployments/own-deployment.ts'
@@ -52,7 +52,6 @@ const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([
 ])
 
 export interface ClientQueuesOptions {
-  readonly defaults?: DefaultsRelease | null | undefined
   readonly keyring?: Keyring | undefined
   readonly own?: OwnDeployment | undefined
 }
@@ -68,7 +67,7 @@ export class ClientQueues {
   readonly #starts = new Set<Promise<void>>()
 
   /** @param env Its timers must not keep the process alive. */
-  constructor(env: Env, store: ClientStore, { defaults, keyring, own }: ClientQueuesOptions) {
+  constructor(env: Env, store: ClientStore, { keyring, own }: ClientQueuesOptions) {
     const catalog = new ClientCatalog({
       env,
       keyring,
@@ -76,7 +75,7 @@ export class ClientQueues {
       messageBytesMax: roomWithin(FRAME_BYTES_MAX),
     })
     const queues = new QueueRegistry(catalog)
-    const settings = { clusterId: store.cluster, clientMessageBytesMax: FRAME_BYTES_MAX, defaults }
+    const settings = { clusterId: store.cluster, clientMessageBytesMax: FRAME_BYTES_MAX }
     const host = { env, settings, nodeId: () => 'client' }
     const access = new QueueAccess(host, queues)
     this.service = new JobService({ host, queues }, access, {

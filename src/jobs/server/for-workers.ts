@@ -3,7 +3,7 @@
  * the background work of a node, but no fabric.
  */
 
-import { type DefaultsRelease, defaultFlagsOf, type Env } from '../../core/base/index.ts'
+import { type Env } from '../../core/base/index.ts'
 import type { WorkTable } from '../../core/telemetry/index.ts'
 import type { Keyring } from '../encryption/index.ts'
 import type {
@@ -54,7 +54,6 @@ export interface WorkerQueuesInit {
   readonly own: OwnDeployment
   /** See `WorkerCall.isSetUp`. */
   readonly isSetUp?: boolean | undefined
-  readonly defaults?: DefaultsRelease | undefined
   /** It stands in place of a node's id. */
   readonly name: string
   readonly jobOutcomeSeconds?: number | undefined
@@ -98,11 +97,10 @@ export class WorkerQueues {
     const storage = () => init.storage
     const host = {
       env,
-      settings: { clusterId, clientMessageBytesMax: FRAME_BYTES_MAX, defaults: init.defaults },
+      settings: { clusterId, clientMessageBytesMax: FRAME_BYTES_MAX },
       nodeId: () => name,
     }
     const observer = createQueueMeter({
-      boundsTraces: defaultFlagsOf(init.defaults).boundsTraces,
       clock: env.clock,
       events: NO_EVENTS,
       work,

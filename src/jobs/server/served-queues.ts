@@ -4,7 +4,7 @@
  */
 
 import type { SystemFunction, SystemHost, SystemMeter } from '../../cluster/contract/index.ts'
-import { type Cancel, defaultFlagsOf } from '../../core/base/index.ts'
+import { type Cancel } from '../../core/base/index.ts'
 import type { Caller } from '../../core/rpc/index.ts'
 import { PolledLevels } from '../../core/telemetry/index.ts'
 import type { ResourceReading } from '../../core/wire/index.ts'
@@ -38,7 +38,6 @@ import type { LocalCatalog } from './registry/local-catalog.ts'
 import { QueueRegistry } from './registry/queue-registry.ts'
 import { FabricQueues } from './remote/fabric-queues.ts'
 import { MergeClaims } from './remote/merging/claims.ts'
-import { EncryptionMark } from './remote/merging/encryption-mark.ts'
 import { QueueMerging } from './remote/merging/merging.ts'
 import { TransferredMessages } from './remote/merging/transferred-messages.ts'
 import { followingQueue } from './remote/moved-subscriptions.ts'
@@ -90,10 +89,7 @@ export class ServedQueues implements QueueApi {
 
   constructor(host: SystemHost) {
     const { env, events, settings, work } = host
-    const flags = defaultFlagsOf(settings.defaults)
-    const claims = isShared(settings)
-      ? undefined
-      : new MergeClaims(env, () => this.storage(), flags)
+    const claims = isShared(settings) ? undefined : new MergeClaims(env, () => this.storage())
     this.#host = host
     this.claims = claims
     this.#blockedRuns = new BlockedRuns(env.clock)
@@ -102,7 +98,6 @@ export class ServedQueues implements QueueApi {
       events &&
       work &&
       createQueueMeter({
-        boundsTraces: flags.boundsTraces,
         clock: env.clock,
         events,
         work,
@@ -273,7 +268,7 @@ export class ServedQueues implements QueueApi {
       queues: queueFacts(queues, this.#troubles),
       divided_queues: this.merging?.divided() ?? [],
       held_queues: this.merging?.held() ?? [],
-      ...(this.claims?.mergesOnRequest && { set_aside_queues: this.merging?.aside.list() ?? [] }),
+      ...(this.claims && { set_aside_queues: this.merging?.aside.list() ?? [] }),
       returned_queues: returnedQueues(queues, this.claims),
       ...this.#limits.facts,
       ...this.#blockedRuns.facts(),
@@ -288,7 +283,7 @@ export class ServedQueues implements QueueApi {
   #createMerging(joined: JoinedQueues): QueueMerging | undefined {
     const { claims, local } = this
     if (local === undefined || claims === undefined) return undefined
-    const { env, keyring, settings } = this.#host
+    const { env, settings } = this.#host
     const { clusterId } = settings
     const log = env.log.scope('queue.manager')
     const deps = {
@@ -296,9 +291,7 @@ export class ServedQueues implements QueueApi {
       fabric: joined.fabric,
       queues: local,
       claims,
-      encryptionMark: new EncryptionMark(() => this.storage(), { hasKeys: keyring !== undefined }),
       laneLines: () => new LaneLines(env.clock, this.erasures.host.keys()),
-      ordersKeys: defaultFlagsOf(settings.defaults).ordersMergedKeys,
       ask: joined.ask,
       announce: (queue: Queue) => this.offers.announce(queue),
       follow: (queue: string) =>

@@ -20,11 +20,8 @@ export const NO_KEY_ID = '(none)'
 /** Begins a JSON value that is a ciphertext. A parser ignores the tab. */
 export const ENCRYPTED_JSON = `\t"${CIPHERTEXT_START}`
 
-/** Begins a part that is a ciphertext. It is not JSON, so older releases cannot misread it. */
+/** Begins a part that is a ciphertext. It is not JSON, so it cannot be taken for a value. */
 export const ENCRYPTED_PART = `!${CIPHERTEXT_START}`
-
-/** The tag of `queue_nack` on a node that would not deliver a ciphertext as a value. */
-export const KNOWS_ENCRYPTION_TAG = 'knows-encryption'
 
 export type EncryptionFault =
   'key_missing' | 'key_unavailable' | 'key_wrong' | 'value_changed' | 'key_required' | 'value_plain'

@@ -62,8 +62,7 @@ export type StepKind = 'step' | 'call' | 'job' | 'sleep' | 'wait'
 export type StepState = 'waiting' | 'completed' | 'failed' | 'timed_out'
 
 /**
- * A record with a note belongs to the run and not to a step. Release 0.4.0 takes it for a step
- * that the function does not ask for.
+ * A record with a note belongs to the run and not to a step.
  *
  * - `start`: the run has begun. Its result is a {@link RunStart}.
  * - `patch`: the run takes the new side of a change.
@@ -127,7 +126,7 @@ export interface StepRecord {
   /** The place of the job's signal with which the step has ended. */
   readonly signal?: number | undefined
   readonly job?: { readonly queue_name: string; readonly job_id: string } | undefined
-  /** The user whose prefix the submission adds to the id of `job`. Release 0.6.0 omits it. */
+  /** The user whose prefix the submission adds to the id of `job`. A stored plan may lack it. */
   readonly user?: string | undefined
   /** The name of the signal that will bring the outcome of `job`. */
   readonly relay?: string | undefined
@@ -142,7 +141,7 @@ export interface StepRecord {
    * before the outcome at this place.
    */
   readonly before?: number | undefined
-  /** It is set after a continuation. Release 0.5.0 skips a record that differs from the first. */
+  /** It is set after a continuation. */
   readonly generation?: number | undefined
   /** The value of the job's retry header, if it has been retried. */
   readonly retry?: string | undefined
@@ -359,9 +358,3 @@ export interface JobSignal {
   /** Set if no step of the run has used it so far. */
   readonly is_unused?: true | undefined
 }
-
-/**
- * A `JobNotRetryableError` with these words is temporary. They are a part of the protocol, because
- * release 0.4.0 neither sends nor reads `is_temporary`.
- */
-export const RETRY_LATER = 'ask again'

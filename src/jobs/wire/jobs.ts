@@ -9,8 +9,8 @@ import type { Tags } from './tags.ts'
 
 /**
  * The header that marks a message as a job. Its value is a JSON array with the results of the jobs
- * that it depended on. Being a header, it passes unchanged through nodes and storage from releases
- * that do not support jobs. If the results are too large to travel with the message, the value is
+ * that it depended on.
+ * If the results are too large to travel with the message, the value is
  * `{"characters": N}`, and the consumer reads them with `queue_job_dependencies`.
  */
 export const JOB_HEADER = 'x-mpreg-job'
@@ -25,7 +25,7 @@ export const JOB_RETRY_HEADER = 'x-mpreg-job-retry'
 
 /**
  * Names a job that will be submitted later, with this one in its `after`. The queue does not prune
- * this job before that one has come. Earlier releases ignore the header.
+ * this job before that one has come.
  */
 export const JOB_WAITER_HEADER = 'x-mpreg-job-waiter'
 
@@ -95,8 +95,7 @@ export function isOpenJob(state: JobState): boolean {
 
 /**
  * The report of an ended or unknown job ends every poll. A caller that has seen it, and waits for
- * the next job with that id, puts this prefix before its version. Nodes before release 0.7.0 take
- * that for another version, and answer immediately.
+ * the next job with that id, puts this prefix before its version.
  */
 export const PAST_VERSION = 'past '
 
@@ -131,7 +130,7 @@ export interface JobReport<Result = RawJson | null> {
   readonly error: string | null
   /**
    * What the handler of a failed job threw in its last attempt, without stack traces. The
-   * application's users do not get it, and older nodes leave it out.
+   * application's users do not get it.
    */
   readonly error_details?: StoredError
   /** The trace of a failed job, if its sender has given it one. */
@@ -148,7 +147,7 @@ export interface JobsSummary {
    * The number of jobs that are waiting for other jobs. They are not counted as waiting messages.
    */
   readonly blocked: number
-  /** The number of runs of a workflow that sleep or wait. Older nodes leave it out. */
+  /** The number of runs of a workflow that sleep or wait. */
   readonly suspended?: number
   /** When the next run is due or times out, in Unix seconds. A PostgreSQL queue leaves it out. */
   readonly next_wake_at?: number | null
@@ -294,11 +293,11 @@ export interface JobFailure<Payload = RawJson | null> {
   /** It is `cancelled` only in a queue with `report_cancelled_jobs`. */
   readonly state: 'failed' | 'expired' | 'cancelled'
   readonly error: string
-  /** What the handler threw in the last attempt. Older nodes and consumers leave it out. */
+  /** What the handler threw in the last attempt. It is absent after `queue_nack`. */
   readonly error_details?: StoredError
   readonly attempts: number
   readonly payload: Payload
-  /** The headers of the job, with its tags. Older nodes leave them out. */
+  /** The headers of the job, with its tags. */
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
 

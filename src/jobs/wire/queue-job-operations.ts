@@ -183,7 +183,6 @@ export const JOB_OPERATIONS = {
     },
     output: output<{ readonly not_acknowledged: readonly string[] }>(),
   },
-  // This is not part of `queue_nack`, because earlier releases refuse an unknown argument.
   queue_job_fail: {
     summary: 'Gives a job back like queue_nack, and stores the error that its handler threw.',
     input: {
@@ -350,7 +349,6 @@ export const JOB_OPERATIONS = {
     input: steps,
     output: output<{ readonly stored: boolean }>(),
   },
-  // It has a name of its own, because a node of release 0.5.0 would store only the steps.
   queue_job_answer: {
     summary: 'Stores steps like queue_job_step, and the outcomes of requests that they contain.',
     input: steps,
@@ -413,7 +411,7 @@ export const JOB_OPERATIONS = {
     output: output<{ readonly cancelled: boolean }>(),
   },
   queue_job_admit: {
-    summary: 'Lets a run begin above the limit of its key. Workers of release 0.5.0 call this.',
+    summary: 'Lets a run begin above the limit of its key.',
     input: { queue_name, job_id, local_only },
     output: output<object>(),
   },

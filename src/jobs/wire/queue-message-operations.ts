@@ -164,7 +164,7 @@ export const MESSAGE_OPERATIONS = {
       frame: nullable<string>('str', 'where the handler threw, for the comparison of cases'),
       cause: nullable<string>('str', 'the innermost cause of the error, for the diagnosis'),
     },
-    // Earlier releases refuse the last two, so the answer says that this node takes them.
+    // Consumers of 0.8.0 send the last two only while the answer says that this node takes them.
     output: output<{
       readonly rejected: boolean
       readonly takes_frame?: true

@@ -38,7 +38,7 @@ export interface ReceivedQueueMessage extends QueueMessage {
   readonly attempt: number
   /**
    * Identifies this delivery of the message. Unlike the attempt, it does not repeat after a retry,
-   * a redrive or a suspension. Subscribers get none, and older nodes send none.
+   * a redrive or a suspension. Subscribers get none.
    */
   readonly token?: string | undefined
   /** It is set only if the queue's `dead_letter_max_receives` takes the place of `max_retries`. */

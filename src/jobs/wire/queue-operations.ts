@@ -62,7 +62,7 @@ export interface QueueDeclared extends AtNode {
 export interface QueueCreated extends AtNode {
   readonly created: boolean
   readonly error_message: string | null
-  /** Absent if the queue was created, and in the answers of releases up to 0.3.0. */
+  /** Absent if the queue was created. */
   readonly error_code?: CreationRefusal
 }
 

@@ -70,7 +70,7 @@ const queueRequest = t.record({
   options: t.defaulted(queueMessageOptions),
   created_at: t.time(),
   /**
-   * If set, the receiver stores the message as a dead letter again. Older nodes ignore this member
+   * If set, the receiver stores the message as a dead letter again. Python nodes ignore this member
    * and deliver the message.
    */
   dead_letter: t.omittable(deathRecord),
@@ -86,7 +86,7 @@ const queueAck = t.record({
   acknowledging_subscriber: t.text(''),
   success: t.bool(true),
   error_message: t.textOrNull,
-  /** The code of a queue's refusal. Older nodes neither send nor read it. */
+  /** The code of a queue's refusal. Python nodes neither send nor read it. */
   error_code: t.omittable(t.text()),
   ack_timestamp: t.time(),
 })

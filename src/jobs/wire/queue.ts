@@ -85,7 +85,7 @@ export interface QueueConfig {
   readonly unwind_cancelled_jobs?: boolean | undefined
   /**
    * If true, a failed run keeps its events for a retry, and gets another id if a new run takes its
-   * own. `workflow()` sets this with `defaults: '0.8'`.
+   * own. `workflow()` sets this.
    */
   readonly keep_failed_runs?: boolean | undefined
   /** If true, failure handlers also get cancelled jobs. `workflow()` sets this for its hooks. */
@@ -115,7 +115,7 @@ export interface QueueSendResult {
   readonly delivered_to: readonly string[]
   readonly failed_deliveries: readonly string[]
   readonly error_message: string | null
-  /** Why the message was refused. It is absent on success, and in the answers of older nodes. */
+  /** Why the message was refused. It is absent on success, and in the answers of Python nodes. */
   readonly error_code?: QueueRefusalCode
   /** The time of the send, in Unix seconds. */
   readonly delivery_timestamp: number

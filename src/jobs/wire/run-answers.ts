@@ -5,7 +5,7 @@
  */
 import { JOB_RELAY_PREFIX } from './job-steps.ts'
 
-/** The name of a request follows it. Earlier releases take such a signal for one of their own. */
+/** The name of a request follows it. */
 export const REQUEST_SIGNAL_PREFIX = `${JOB_RELAY_PREFIX}request `
 
 export const REQUEST_NAME_CHARACTERS_MAX = 100

@@ -4,10 +4,12 @@ import { JOB_RELAY_PREFIX } from './job-steps.ts'
 /** The `replaceKey` of a run, percent-encoded. */
 export const RUN_REPLACES_HEADER = 'x-mpreg-run-replaces'
 
-/** A worker of release 0.5.0 marks a child with this, to let it begin above the limit. */
+/** A stored child that has this header begins above the limit. */
 export const RUN_NESTED_HEADER = 'x-mpreg-run-nested'
 
-/** The queues and fair keys of a run's ancestors, which workers of release 0.5.0 need. */
+/**
+ * Marks a child whose ancestors may have slots. In a stored run, it may list their queues and keys.
+ */
 export const RUN_ANCESTORS_HEADER = 'x-mpreg-run-ancestors'
 
 /**
@@ -50,7 +52,7 @@ export interface Obstacle {
 export interface JobWaits {
   /** It is null if the job may go on while all other jobs stay as they are. */
   readonly wait: JobObstacles | null
-  /** What a suspended run has begun to wait for. Nodes before 0.7.0 leave this out. */
+  /** What a suspended run has begun to wait for. */
   readonly open?: {
     readonly jobs: readonly Pick<Obstacle, 'job_id' | 'queue_name'>[]
     /** Whether it waits for a signal or a request. */

@@ -13,8 +13,7 @@ export const LIMIT_MAX = 1_000
 /** A ticket begins with its lane, which is a hash of the run's tenant of this length. */
 export const LANE_CHARACTERS = 8
 /**
- * The lane of the cleanups that do not wait for a pause. It sorts before all others. For a node of
- * release 0.5.0, it is a lane like any other.
+ * The lane of the cleanups that do not wait for a pause. It sorts before all others.
  */
 export const CLEANUP_LANE = '.cleanup'
 

@@ -2,8 +2,7 @@
 export type Tags = Readonly<Record<string, string>>
 
 /**
- * Holds the tags as a JSON object. Being a header, it passes unchanged through the nodes and the
- * storage of releases that have no tags.
+ * Holds the tags as a JSON object.
  */
 export const TAGS_HEADER = 'x-mpreg-tags'
 

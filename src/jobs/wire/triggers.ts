@@ -83,9 +83,8 @@ const RULES: OptionRules<StoredTrigger> = {
 }
 
 /**
- * Returns the option `match` of a trigger. It has no member of its own, because release 0.7.0 drops
- * all triggers of a workflow if one has an unknown member. That release keeps this form, and gives
- * it no effect.
+ * Returns the option `match` of a trigger. It has no member of its own, because a node of 0.8.0
+ * drops all triggers of a workflow if one has an unknown member.
  */
 export function matchedFieldOf({ cancels, key, signals }: StoredTrigger): string | undefined {
   return (signals ?? cancels) === false ? key : undefined

@@ -102,7 +102,6 @@ class LiteJobNodeClient extends LiteNodeClient {
     this.#checks = contract?.createChecks(this.env)
     this.#jobs = new JobHandles(this.env, (given, fun) => this.#callQueue(given, fun), {
       checks: this.#checks,
-      flags: { keepsNumericCodes: true },
     })
   }
 

@@ -76,12 +76,6 @@ describe.runIf(isPostgresNeeded)('the slots of runs in PostgreSQL', () => {
         async () => (await slots.slotWaitOf(1, '99-5', 20))?.holders,
         ['99-0'],
       ],
-      [
-        'look for siblings that overlap',
-        60,
-        async () => [await slots.hasOverlap(1, ['99'])],
-        [false],
-      ],
       ['poll', 3 * KEYS * LINE, () => store.list(), [{ held: KEYS * LINE }]],
     ])('%s with at most %i reads', async (_, max, work, result) => {
       // The first call also reads for the planner.

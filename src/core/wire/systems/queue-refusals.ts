@@ -75,8 +75,8 @@ export function queueRefusal<Code extends QueueRefusalCode>(
   return { code, text: (TEXTS[code] as (...details: unknown[]) => string)(...details) }
 }
 
-/** Release 0.3.0 and Python nodes answer with these texts, and without a code. */
-const RELEASED_TEXTS: readonly (readonly [RegExp, QueueRefusalCode])[] = [
+/** Python nodes answer with these texts, and without a code. */
+const PYTHON_TEXTS: readonly (readonly [RegExp, QueueRefusalCode])[] = [
   [/^Queue at maximum capacity$/, 'queue_full'],
   [/^Duplicate message/, 'duplicate_message'],
   [/^Message has more bytes/, 'message_too_large'],
@@ -95,19 +95,8 @@ const RELEASED_TEXTS: readonly (readonly [RegExp, QueueRefusalCode])[] = [
 export function readQueueRefusal(text: string, code?: string | null): QueueRefusal {
   if (typeof code === 'string' && Object.hasOwn(CODES, code))
     return { code: code as QueueRefusalCode, text }
-  return { code: RELEASED_TEXTS.find(([form]) => form.test(text))?.[1] ?? 'send_failed', text }
+  return { code: PYTHON_TEXTS.find(([form]) => form.test(text))?.[1] ?? 'send_failed', text }
 }
 
 /** Why `queue_create` created no queue. */
 export type CreationRefusal = 'queue_exists' | 'queue_node_away' | 'too_many_queues'
-
-/** Reads the refusal in an answer of `queue_create`. Returns undefined if the queue was created. */
-export function creationRefusalOf(answer: {
-  readonly error_message: string | null
-  readonly error_code?: CreationRefusal
-}): CreationRefusal | undefined {
-  const { error_code: code, error_message: text } = answer
-  if (text === null || code !== undefined) return code
-  // Releases up to 0.3.0 answer without a code.
-  return text.includes('a queue of that name') ? 'queue_exists' : 'too_many_queues'
-}

@@ -40,10 +40,8 @@ describe('the pause of an error', () => {
   it.each([
     { status: 403, headers: { 'retry-after': '3' } },
     { status: 429, message: '{"retryDelay":"3s"}' },
-  ])('is read from %j only under its flag', (error) => {
-    expect([retryAfterMs(error, 0, { readsFurtherWaitForms: true }), pauseOf(error)]).toEqual([
-      3_000, 0,
-    ])
+  ])('is read from %j too', (error) => {
+    expect(pauseOf(error)).toBe(3_000)
   })
 
   it('takes a date without a zone as UTC', () => {
@@ -63,7 +61,7 @@ describe('the pause of an error', () => {
         { status: 429, message: JSON.stringify({ message: bodyOf('RequestsPerMinute') }) },
         { statusCode: 429, responseBody: bodyOf('RequestsPerDay') },
         { statusCode: 400, responseBody: bodyOf('RequestsPerMinute') },
-      ].map((error) => retryAfterMs(error, 0, { readsFurtherWaitForms: true })),
+      ].map(pauseOf),
     ).toEqual([1_500, 1_500, 0, 0])
   })
 
@@ -76,17 +74,11 @@ describe('the pause of an error', () => {
     [true, 0],
     ['', 0],
     [-1, 0],
-  ])(
-    'with the member retryAfter %j is %i ms under its flag, also on another node',
-    (retryAfter, ms) => {
-      const nowMs = Date.parse(NOW)
-      for (const error of [{ retryAfter }, carriedPause({ retryAfter }, nowMs)])
-        expect([
-          retryAfterMs(error, nowMs, { readsFurtherWaitForms: true }),
-          pauseOf(error),
-        ]).toEqual([ms, 0])
-    },
-  )
+  ])('with the member retryAfter %j is %i ms, also on another node', (retryAfter, ms) => {
+    const nowMs = Date.parse(NOW)
+    for (const error of [{ retryAfter }, carriedPause({ retryAfter }, nowMs)])
+      expect(pauseOf(error)).toBe(ms)
+  })
 
   it('is 0 for any other error', () => {
     const loop = new Error('loop')

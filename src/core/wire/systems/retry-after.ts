@@ -1,5 +1,4 @@
 /** Finds the pause that a provider has asked for, with `Retry-After` or in another form. */
-import type { DefaultFlags } from '../../base/index.ts'
 
 /** The longest pause that a provider can ask for. */
 export const LIMIT_PAUSE_MS_MAX = 900_000
@@ -20,15 +19,9 @@ type Members = Readonly<Record<string, unknown>>
  * Returns the member with which the copy of an error carries its pause to another thread or node.
  * The headers themselves stay behind, because they may hold secrets.
  */
-export function carriedPause(
-  thrown: unknown,
-  nowMs: number,
-): { providerPauseMs?: number; retryAfter?: number } {
+export function carriedPause(thrown: unknown, nowMs: number): { providerPauseMs?: number } {
   const providerPauseMs = retryAfterMs(thrown, nowMs)
-  if (providerPauseMs > 0) return { providerPauseMs }
-  // The flags of the caller decide whether this member counts.
-  const retryAfter = retryAfterMs(thrown, nowMs, { readsFurtherWaitForms: true }) / 1000
-  return retryAfter > 0 ? { retryAfter } : {}
+  return providerPauseMs > 0 ? { providerPauseMs } : {}
 }
 
 /**
@@ -37,40 +30,29 @@ export function carriedPause(
  * `RetryError` has `lastError`.
  * @param nowMs Unix milliseconds.
  */
-export function retryAfterMs(
-  thrown: unknown,
-  nowMs: number,
-  flags?: Pick<DefaultFlags, 'readsFurtherWaitForms'>,
-): number {
-  return pauseMsIn(thrown, 0, (error) => {
-    const forms = [Number(error.providerPauseMs ?? askedMs(error, STATUSES, nowMs))]
-    if (flags?.readsFurtherWaitForms)
-      forms.push(
-        askedMs(error, [FORBIDDEN], nowMs),
-        retryInfoMs(error),
-        delayMs(error.retryAfter, nowMs),
-      )
-    const ms = forms.find((one) => one >= 0) ?? Number.NaN
-    return ms === 0 ? AT_ONCE_MS : ms
-  })
+export function retryAfterMs(thrown: unknown, nowMs: number): number {
+  return pauseMsIn(thrown, 0, nowMs)
 }
 
-/**
- * Like {@link retryAfterMs}, for the limits of a program without `waitsForRetryAfter`. Only a 429
- * counts, if it was thrown in this process and names a time in the future.
- */
-export function tooManyRequestsMs(thrown: unknown, nowMs: number): number {
-  return pauseMsIn(thrown, 0, (error) => askedMs(error, [429], nowMs))
+/** Returns NaN if the error itself names no pause. */
+function ownPauseMs(error: Members, nowMs: number): number {
+  const forms = [
+    Number(error.providerPauseMs ?? askedMs(error, nowMs)),
+    retryInfoMs(error),
+    delayMs(error.retryAfter, nowMs),
+  ]
+  const ms = forms.find((one) => one >= 0) ?? Number.NaN
+  return ms === 0 ? AT_ONCE_MS : ms
 }
 
-function pauseMsIn(thrown: unknown, depth: number, read: (error: Members) => number): number {
+function pauseMsIn(thrown: unknown, depth: number, nowMs: number): number {
   if (typeof thrown !== 'object' || thrown === null || depth > DEPTH_MAX) return 0
   try {
     const error = thrown as Members
-    const ms = read(error)
+    const ms = ownPauseMs(error, nowMs)
     if (ms > 0) return Math.min(ms, LIMIT_PAUSE_MS_MAX)
     const inner = [error.lastError, error.cause, error.response]
-    return Math.max(...inner.map((one) => pauseMsIn(one, depth + 1, read)))
+    return Math.max(...inner.map((one) => pauseMsIn(one, depth + 1, nowMs)))
   } catch {
     // A getter that throws must not hide the step's own error.
     return 0
@@ -78,8 +60,8 @@ function pauseMsIn(thrown: unknown, depth: number, read: (error: Members) => num
 }
 
 /** Returns NaN for another status, or if no header can be read. See RFC 9110, section 10.2.3. */
-function askedMs(error: Members, statuses: readonly unknown[], nowMs: number): number {
-  if (!hasStatus(error, statuses)) return Number.NaN
+function askedMs(error: Members, nowMs: number): number {
+  if (!hasStatus(error, [...STATUSES, FORBIDDEN])) return Number.NaN
   const headers: { get?(name: string): unknown } = Object(error.headers ?? error.responseHeaders)
   const header = (name: string) =>
     String(

@@ -2,7 +2,7 @@
  * The form in which the error of a job or a step is stored, so that a program can decide by it and
  * an operator can debug it.
  */
-import { type DefaultFlags, describeThrown } from '../../base/index.ts'
+import { describeThrown } from '../../base/index.ts'
 import { encodeJson } from '../codec/json.ts'
 import { withoutValues } from './cause-values.ts'
 
@@ -38,8 +38,7 @@ export interface RestoredError
   extends Error,
     Pick<StoredError, 'details' | 'numericCode' | 'rpcCode' | 'status' | 'statusCode'> {
   /**
-   * With `defaults: '0.6'`, a numeric code stays a number, despite this type. Compare it as
-   * `Number(error.code)`. Without `defaults`, it is in `numericCode` instead.
+   * A numeric code stays a number, despite this type. Compare it as `Number(error.code)`.
    */
   readonly code?: string
 }
@@ -103,17 +102,10 @@ export function withoutStacks({ cause, stack: _, ...rest }: StoredError): Stored
   return cause === undefined ? rest : { ...rest, cause: withoutStacks(cause) }
 }
 
-export type CodeFlags = Pick<DefaultFlags, 'keepsNumericCodes'>
-
-/**
- * @param flags Those of the application that gets the error. Other readers get the original code.
- */
-export function restoredError(stored: StoredError, flags?: CodeFlags): RestoredError {
-  const { cause, message, ...others } = stored
-  const error = new Error(message, cause && { cause: restoredError(cause, flags) })
-  const { numericCode: code, ...facts } = others
-  const members =
-    code === undefined || flags?.keepsNumericCodes === false ? others : { ...facts, code }
+export function restoredError(stored: StoredError): RestoredError {
+  const { cause, message, numericCode: code, ...facts } = stored
+  const error = new Error(message, cause && { cause: restoredError(cause) })
+  const members = code === undefined ? facts : { ...facts, code }
   return Object.assign(error, members as Facts, { stack: stackOf(stored) })
 }
 

@@ -97,7 +97,7 @@ export class WorkHooks {
 
 /**
  * Only the queue knows how many of the earlier attempts have used no retry, as after `Retry-After`.
- * If it does not say, as an older node cannot, all of them are taken to have used one.
+ * If it does not answer, all of them are taken to have used one.
  */
 async function askForRetries(
   { calls }: HookedConsumer,

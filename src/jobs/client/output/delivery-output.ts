@@ -186,9 +186,7 @@ export class DeliveryOutput {
   }
 
   #askForMark(change: OutputChange): Promise<OutputPosition> {
-    const tooOld = (cause: unknown) =>
-      new JobOutputError(problemText('node is too old for output'), { cause })
-    return this.#requests.askNewer('queue_job_output_mark', { change }, tooOld)
+    return this.#requests.ask('queue_job_output_mark', { change })
   }
 
   #inTurn(request: () => Promise<void>): Promise<void> {

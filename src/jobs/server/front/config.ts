@@ -123,7 +123,7 @@ const rate: OptionRule = {
 
 /**
  * The rule for each queue option. The key-related options have no defaults, so a queue that does
- * not use them is stored in the form that the previous release understands.
+ * not use them is stored without them.
  */
 const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   queue_type: wordOf(...QUEUE_TYPES),
@@ -328,8 +328,7 @@ export function sendOptions(
 }
 
 /**
- * The `replaceKey` of a run is sent as an option, so that release 0.4.0 refuses it. It is stored as
- * a header, so that the same release can still resume the run.
+ * The `replaceKey` of a run is sent as an option, and stored as a header.
  */
 function withReplacesHeader({
   headers,
@@ -340,7 +339,7 @@ function withReplacesHeader({
   return { ...others, headers: { ...(headers as object), [RUN_REPLACES_HEADER]: text } }
 }
 
-/** The timeout of a run travels in the same way, so that release 0.5.0 refuses it. */
+/** The timeout of a run is sent as an option, and stored as a header. */
 function withTimeoutHeader({ headers, run_timeout_ms: ms, ...others }: Record<string, unknown>) {
   const text = String(Math.ceil(ms as number))
   return { ...others, headers: { ...(headers as object), [RUN_TIMEOUT_HEADER]: text } }

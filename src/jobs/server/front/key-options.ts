@@ -35,7 +35,7 @@ export function hasKeyLimits(config: QueueConfig): boolean {
 }
 
 /**
- * Returns the supported key options, for the queue's metadata in the catalog. Older nodes announce
+ * Returns the supported key options, for the queue's metadata in the catalog. Python nodes announce
  * none, and would drop these options from a request.
  */
 export function announcedKeys(config: QueueConfig): string {
@@ -72,6 +72,6 @@ export function remoteKeyProblem(
   )
   if (missing === undefined) return undefined
   return entry?.metadata.keys === undefined
-    ? `Queue ${queue} does not announce support for ${missing}: upgrade its node, or send without that option`
+    ? `Queue ${queue} does not announce support for ${missing}: send without that option`
     : queueRefusal('queue_not_fair', queue).text
 }

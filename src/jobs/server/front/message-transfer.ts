@@ -18,7 +18,7 @@ export interface MessageTransfer {
   readonly isEmpty: boolean
   /** Whether no message is in flight or reserved for a move, and at most `messages` are waiting. */
   isEmptyBut(messages: number): boolean
-  begin(options?: { readonly ordersKeys: boolean }): void
+  begin(): void
   /** Cancels the transfer, and resumes deliveries. */
   cancel(): void
   /**

@@ -144,7 +144,7 @@ export class QueueState {
 
   /** Returns the rank of a message. Higher ranks are delivered first. */
   rankOf({ options }: QueueMessage): number {
-    // The queue of events has priorities whatever its type, which release 0.7.0 may have chosen.
+    // The queue of events has priorities even if it was stored with another type.
     const hasPriorities = this.config.queue_type === 'priority' || this.name === EVENTS_QUEUE
     return hasPriorities ? options.priority : 0
   }

@@ -10,9 +10,7 @@ import {
 import { QueueOptionError } from './errors.ts'
 
 /**
- * Moves the option `tags` into the header, which may hold inherited tags already. Tags are sent as
- * an option, so that release 0.6.0 refuses them. They are stored as a header, so that the same
- * release can still deliver the message.
+ * Moves the option `tags` into the header, which may hold inherited tags already.
  * @throws {QueueOptionError} If the tags are invalid, too many or too long.
  */
 export function withTagsHeader(

@@ -4,7 +4,7 @@
  */
 import { type QueueSendOptions, SCHEDULED_HEADER, TAGS_HEADER } from '../../wire/index.ts'
 
-/** Notes when a schedule is set, if it has tags. Nodes of every release copy that to its ticks. */
+/** Notes when a schedule is set, if it has tags. Its ticks get a copy of that header. */
 export function withScheduledMs(options: QueueSendOptions, nowMs: number): QueueSendOptions {
   const { headers } = options
   if (headers?.[TAGS_HEADER] === undefined) return options

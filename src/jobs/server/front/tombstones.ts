@@ -55,7 +55,7 @@ export class Tombstones {
     for (const [id, endsMs] of this.#endsMs) this.#endsMs.set(id, endsMs - ms)
   }
 
-  /** A merge carries them among the repeat keys, where they mean nothing to an earlier release. */
+  /** A merge carries them among the repeat keys. */
   asKeys(): string[] {
     const nowMs = this.#clock.monotonic()
     return [...this.#endsMs].flatMap(([id, endsMs]) =>

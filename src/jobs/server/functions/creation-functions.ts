@@ -261,21 +261,18 @@ export function creationFunctions(
       : creation.askCluster(call, { queue_name, target_cluster: cluster })
   })
   return [
-    ...(claims?.mergesOnRequest ? [discard] : []),
+    ...(claims === undefined ? [] : [discard]),
     operation('queue_merge', ({ local_only, queue_name, target_cluster }, call) => {
       const cluster = access.clusterFor(call, target_cluster)
       return cluster === access.clusterId
         ? creation.merge(call, queue_name, local_only)
         : creation.askCluster(call, { queue_name, target_cluster: cluster })
     }),
-    operation('queue_create', async ({ force, ...input }, call) => {
-      const { config, local_only, queue_name } = input
+    operation('queue_create', async (input, call) => {
+      const { config, force, local_only, queue_name } = input
       const cluster = access.clusterFor(call, input.target_cluster)
-      if (cluster !== access.clusterId) {
-        // Nodes of older releases do not know `force`.
-        const kwargs = { ...input, target_cluster: cluster, ...(force && { force }) }
-        return creation.askCluster(call, kwargs)
-      }
+      if (cluster !== access.clusterId)
+        return creation.askCluster(call, { ...input, target_cluster: cluster })
       const released = force ? await creation.release(call, queue_name, config) : undefined
       return released ?? creation.create(queue_name, config, local_only, force)
     }),

@@ -49,7 +49,7 @@ export function mergeFunction(
     },
     {
       raw: true,
-      ...(hasDisk && claims?.mergesOnRequest ? { tags: [REPORTS_CLONES_TAG] } : {}),
+      ...(hasDisk && claims !== undefined ? { tags: [REPORTS_CLONES_TAG] } : {}),
       authorize: forNodes((id) => access.joined?.fabric.links.isConnected(id) === true),
     },
   )

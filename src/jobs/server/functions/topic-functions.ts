@@ -14,12 +14,7 @@ export function topicFunctions(
     operation('queue_route_topic', (input, call) => {
       const { delivery_guarantee, local_only, queue_name, topic_pattern, ...share } = input
       rights?.demandRoute(call.caller, topic_pattern)
-      const kwargs = () => ({
-        topic_pattern,
-        delivery_guarantee,
-        // Nodes of older releases know only the default strategy.
-        ...(share.strategy !== 'fanout_all' && share),
-      })
+      const kwargs = () => ({ topic_pattern, delivery_guarantee, ...share })
       return access.at(queue_name, local_only, call, kwargs, () =>
         andThen(
           queues.route(queue_name, {

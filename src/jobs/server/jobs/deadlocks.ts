@@ -144,7 +144,7 @@ export class DeadlockFinder {
     }
   }
 
-  /** Never rejects. A job that cannot be asked, as on an earlier release, may be able to move. */
+  /** Never rejects. A job that cannot be asked may be able to move. */
   async #check(id: string): Promise<void> {
     const queue = this.#queue
     const log = this.#env.log.scope('queue')

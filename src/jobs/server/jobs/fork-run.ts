@@ -140,7 +140,7 @@ export function storedHistory(
 }
 
 /**
- * A worker of release 0.5.0 drops `fork_of` when a run starts over. Only the header is left then.
+ * A stored fork that has started over may lack `fork_of`, and then has only the header.
  */
 async function isFork(jobs: JobStore, id: string, forkOf: ForkOrigin): Promise<boolean> {
   const [first] = JSON.parse((await firstList(jobs, id)) ?? '[]') as StepRecord[]
@@ -172,7 +172,6 @@ export function optionsOfFork(
   { headers: given, id, timeoutMs }: ForkOrder,
 ): QueueSendOptions {
   const fairKey = message === undefined ? key : message.options.fair_key
-  // The timeout becomes a header here, because a replica of release 0.5.0 may release the fork.
   const asked = defined({ headers: given, run_timeout_ms: timeoutMs, tags }) as QueueSendOptions
   const { headers } = sendOptions(name, asked, defaultOptions(config))
   return jobOptions({

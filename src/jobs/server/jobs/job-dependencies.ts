@@ -463,7 +463,7 @@ async function headersOf(
   id: string,
   { after, options }: BlockedJob,
 ): Promise<[header: string, fallback?: string]> {
-  // A retried job that release 0.3.0 had released has its results only in its message.
+  // A retried job that was stored without its dependencies has their results only in its message.
   if (after.length === 0) return [options.headers?.[JOB_HEADER] ?? '[]']
   const sizes = await jobs.partSizes(id, JOB_PARTS.dependency)
   const onDemand = JSON.stringify({ characters: sizes.reduce((sum, { size }) => sum + size, 0) })

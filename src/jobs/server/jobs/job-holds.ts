@@ -43,7 +43,7 @@ export class JobHolds {
     this.#target = target
   }
 
-  /** Never rejects, because a job can also wait without holds, as in earlier releases. */
+  /** Never rejects, because a job can also wait without holds. */
   async place(waiter: Waiter): Promise<void> {
     const placed = holdsOf(waiter).map(([queue, holds]) =>
       this.#target

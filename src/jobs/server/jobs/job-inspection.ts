@@ -215,7 +215,7 @@ async function obstacleOf(
 
 /**
  * Returns what the handler threw, if that was in the job's latest ended attempt. The stored error
- * may be older, because a timeout, a retry or a consumer of an earlier release does not replace it.
+ * may be older, because a timeout, a retry or `queue_nack` does not replace it.
  * A job that has failed because of a dependency has the error of that dependency.
  */
 export async function errorDetailsOf(

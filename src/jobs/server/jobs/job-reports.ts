@@ -38,8 +38,6 @@ export interface StatusRequest {
   readonly withErrors?: boolean
   /** Whether the reports may be compared with those of another queue with the same name. */
   readonly withCopies?: boolean
-  /** Whether the caller must not get a {@link lateReport}. */
-  readonly awaitsKeys?: boolean
 }
 
 /** The report that a node gives if it is asked about its own queue alone. */
@@ -52,7 +50,6 @@ export interface CopyReport extends JobReport {
 const REPORT_BYTES = 512
 /** The number of errors that one request reads at a time, so that it leaves room for other work. */
 const ERROR_READS_MAX = 8
-const UNREADABLE_PAUSE_MS = 250
 
 export class JobReports {
   readonly #timers: Env['timers']
@@ -82,7 +79,8 @@ export class JobReports {
     // A result that the caller has already must not take the room of other reports.
     const brief = reports.map((one) => (isSeenEnd(one, request) ? { ...one, result: null } : one))
     let sent = fitting(brief, request.bytesMax)
-    if (sent.some(mayBeEncrypted)) sent = await this.#withoutCiphertexts(queue, sent, request)
+    if (sent.some(mayBeEncrypted))
+      sent = await Promise.all(sent.map((one) => queue.encryption.checkReport(one)))
     if (request.withErrors === true && sent.some(({ state }) => state === 'failed'))
       sent = fitting(await withErrorDetails(queue.jobs, sent), request.bytesMax)
     for (const { job_id: id, state } of sent) if (state === 'completed') queue.jobs.noteRead?.(id)
@@ -90,8 +88,8 @@ export class JobReports {
   }
 
   /** Like {@link now}, but a late key does not hold up the reports of other keys. */
-  async #inTime(queue: Queue, { awaitsKeys, ids }: StatusRequest): Promise<JobReport[]> {
-    const mayPass = ids.length > 1 && !awaitsKeys && queue.encryption.cipher.readsPastLateKeys
+  async #inTime(queue: Queue, { ids }: StatusRequest): Promise<JobReport[]> {
+    const mayPass = ids.length > 1 && queue.encryption.cipher.readsPastLateKeys
     // Before a merge, the true state of a job decides which of its copies counts.
     if (!mayPass || (queue.moves !== undefined && this.#access.willMerge(queue.name)))
       return this.now(queue, ids)
@@ -99,18 +97,6 @@ export class JobReports {
     if (reports.length === 0) return this.now(queue, ids)
     const byId = new Map(reports.map((report) => [report.job_id, report]))
     return ids.map((id) => byId.get(id) ?? lateReport(id))
-  }
-
-  /** A caller of an earlier release asks again at once, so it has to be slowed down. */
-  async #withoutCiphertexts(
-    { encryption }: Queue,
-    reports: JobReport[],
-    { waitMs }: StatusRequest,
-  ): Promise<JobReport[]> {
-    const checked = await Promise.all(reports.map((one) => encryption.checkReport(one)))
-    if (waitMs > 0 && checked.every(({ unreadable }) => unreadable !== undefined))
-      await new Promise<void>((resolve) => this.#timers.after(UNREADABLE_PAUSE_MS, resolve))
-    return checked
   }
 
   async #withCopies(queue: Queue, reports: JobReport[], bytesMax: number): Promise<CopyReport[]> {

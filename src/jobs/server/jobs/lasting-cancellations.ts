@@ -74,8 +74,7 @@ async function requestCancellation(
 }
 
 /**
- * Notes the cancellation in the history of a failed run, as its worker would have done. Release
- * 0.7.0 forgets a request at a retry, but it follows such a note.
+ * Notes the cancellation in the history of a failed run, as its worker would have done.
  */
 async function noteCancellation(
   { config, encryption, erasure, jobs }: Queue,

@@ -19,7 +19,6 @@ import {
   type JobState,
   type JobWaits,
   type QueueSendOptions,
-  RETRY_LATER,
   referenceText,
 } from '../../wire/index.ts'
 import { FailingHooks } from '../diagnosis/failing-hooks.ts'
@@ -315,25 +314,19 @@ export class NodeJobs {
     const check = () => checkParentDelivery(this.#env, this.#access, address)
     const fence = isFromEvent(address) && { token, ...(condition && { match: condition.match }) }
     if (!fence) await check()
-    // Earlier releases refuse an argument that they do not know.
-    return this.change(
-      address,
-      call,
-      { reason, ...(force && { force }), ...fence },
-      async (queue) => {
-        const cancelled = await (fence
-          ? changePresentRun(queue, id, check, async (jobs, run) =>
-              condition?.holds(run.tags) === false
-                ? 'spared'
-                : cancelForEvent(queue, jobs, run, reason),
-            )
-          : cancelJob(queue, id, reason, { force }))
-        if (cancelled === 'spared') return { cancelled: false, state: 'unknown' }
-        const [{ state }] = (await this.#reports.now(queue, [id])) as [JobReport]
-        if (!cancelled && isOpenJob(state)) throw new JobMovingError(queueName, id)
-        return { cancelled: Boolean(cancelled), state }
-      },
-    )
+    return this.change(address, call, { reason, force, ...fence }, async (queue) => {
+      const cancelled = await (fence
+        ? changePresentRun(queue, id, check, async (jobs, run) =>
+            condition?.holds(run.tags) === false
+              ? 'spared'
+              : cancelForEvent(queue, jobs, run, reason),
+          )
+        : cancelJob(queue, id, reason, { force }))
+      if (cancelled === 'spared') return { cancelled: false, state: 'unknown' }
+      const [{ state }] = (await this.#reports.now(queue, [id])) as [JobReport]
+      if (!cancelled && isOpenJob(state)) throw new JobMovingError(queueName, id)
+      return { cancelled: Boolean(cancelled), state }
+    })
   }
 
   /**
@@ -392,7 +385,7 @@ export class NodeJobs {
       throw new JobNotYetRetryableError(
         queue.name,
         id,
-        `its queue is being merged; ${RETRY_LATER} in a moment`,
+        `its queue is being merged; ask again in a moment`,
       )
     if (job.message === undefined)
       throw new JobNotRetryableError(queue.name, id, 'its payload was not kept; submit a new job')
@@ -412,7 +405,7 @@ export class NodeJobs {
       throw new JobNotYetRetryableError(
         queue.name,
         id,
-        `its last handler is still running; ${RETRY_LATER} when that has ended`,
+        `its last handler is still running; ask again when that has ended`,
       )
     }
     await renewCancellation(queue, id)
@@ -440,7 +433,7 @@ export class NodeJobs {
     return answer
   }
 
-  /** A node of release 0.6.0 refuses the fence, but it can still cancel the job. */
+  /** The job is cancelled even if the fence fails. */
   async #abandon(runId: string, job: AbandonedJob): Promise<void> {
     const reason = 'a fork has replaced the run that was waiting for it'
     try {

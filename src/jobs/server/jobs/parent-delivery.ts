@@ -44,7 +44,7 @@ class ParentDeliveryEndedError extends MpregError {
 }
 
 /**
- * The request goes ahead if the parent's queue cannot be asked, as that of an earlier release does.
+ * The request goes ahead if the parent's queue cannot be asked.
  * Otherwise a node without a route to that queue could never cancel the job. That of an event is
  * refused, and its job is retried.
  */

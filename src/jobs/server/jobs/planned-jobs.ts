@@ -11,7 +11,7 @@ export interface AbandonedJob extends JobReference {
   readonly relay?: string | undefined
 }
 
-/** A plan of release 0.6.0 does not name the job's user, who is usually the owner of the run. */
+/** A stored plan may not name the job's user, who is usually the owner of the run. */
 export function withPossibleIds<Job extends JobReference>(runId: string, job: Job): Job[] {
   const owned = ownerOfJob(job.job_id) ? job : withUser(job, ownerOfJob(runId)?.id)
   return owned === job ? [job] : [job, owned]

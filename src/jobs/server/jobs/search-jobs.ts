@@ -1,6 +1,5 @@
 /** Lists the jobs of several queues together, wherever those are in the cluster. */
 import type { Call } from '../../../core/rpc/calls.ts'
-import { thrownClassOf } from '../../../core/wire/index.ts'
 import type { FoundJobs, JobPage, JobQuery } from '../../wire/index.ts'
 import type { Queue } from '../front/queue.ts'
 import {
@@ -14,8 +13,8 @@ import { listJobs, mergedPages } from './job-inspection.ts'
 const ASKED_AT_ONCE = 16
 
 /**
- * Answers `queue_job_list`. If jobs may be missing, a list by tags rejects. Any other list must
- * still be answered, as in earlier releases, so it has the reason in `incomplete`.
+ * Answers `queue_job_list`. If jobs may be missing, a list by tags rejects. Any other list is
+ * still answered, and has the reason in `incomplete`.
  */
 export async function listQueue(
   access: QueueAccess,
@@ -61,11 +60,7 @@ async function pageOf(
   call: Call,
   query: JobQuery,
 ): Promise<FoundJobs> {
-  const page = await ask(call, { query }, (own) => listQueue(access, own, query)).catch((error) => {
-    // This node has checked the query, so only an earlier release refuses it.
-    if (thrownClassOf(error) !== 'JobArgumentError') throw error
-    throw new QueueUnreachableError(name, node, 'its release lacks this filter, so upgrade it')
-  })
+  const page = await ask(call, { query }, (own) => listQueue(access, own, query))
   // A job that moves between the reads of two queues would be listed twice, or not at all.
   const problem = isLeaving ? BEING_MERGED : page.incomplete
   if (problem !== undefined) throw new QueueUnreachableError(name, node, problem)

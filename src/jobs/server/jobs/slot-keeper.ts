@@ -3,7 +3,7 @@
  * follows from the stored jobs (slot-store.ts), so any node can take it up after a crash.
  */
 import type { Cancel, Env } from '../../../core/base/index.ts'
-import { errorLine, workflowOfQueue } from '../../../core/wire/index.ts'
+import { errorLine } from '../../../core/wire/index.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import { cancelJob } from './cancel-job.ts'
@@ -17,7 +17,7 @@ const RETRY_MS = 500
 const REST_FACTOR = 4
 const SUPERSEDED = 'a newer run has the same replaceKey'
 
-type KeeperAccess = Pick<QueueAccess, 'isMerging'> & Partial<Pick<QueueAccess, 'flags'>>
+type KeeperAccess = Pick<QueueAccess, 'isMerging'>
 
 export class SlotKeeper {
   readonly #env: Env
@@ -29,7 +29,6 @@ export class SlotKeeper {
   #isBusy = false
   #isFailing = false
   #isClosed = false
-  #warnsOfOverlap: boolean
   #cancelRest: Cancel | undefined
 
   constructor(
@@ -42,7 +41,6 @@ export class SlotKeeper {
     this.#queue = queue
     this.#access = access
     this.#deadlocks = deadlocks
-    this.#warnsOfOverlap = !access.flags?.expectsSiblingsToOverlap
     queue.jobs.slots.follow(() => {
       deadlocks.watch()
       this.#isStale = true
@@ -78,9 +76,7 @@ export class SlotKeeper {
     const { clock } = this.#env
     const startedMs = clock.monotonic()
     try {
-      const findsOverlap = this.#warnsOfOverlap && queue.config.strict_turns === undefined
-      const { begun, hasOverlap, superseded } = await queue.jobs.slots.advance({ findsOverlap })
-      if (hasOverlap) this.#warnOfOverlap()
+      const { begun, superseded } = await queue.jobs.slots.advance()
       await Promise.all(superseded.map((id) => cancelJob(queue, id, SUPERSEDED)))
       this.#isFailing = false
       if (begun + superseded.length > 0) return 0
@@ -95,15 +91,6 @@ export class SlotKeeper {
       this.#isFailing = true
       return this.#retry()
     }
-  }
-
-  #warnOfOverlap(): void {
-    this.#warnsOfOverlap = false
-    this.#env.log
-      .scope('queue')
-      .warn(
-        `workflow ${workflowOfQueue(this.#queue.name)}: a child has begun in the slot of a sibling that waits for a signal, so both are open despite maxOpenPerKey. If each must end before the next begins, pass queue: { strictTurns: true } to workflow(). If they may overlap, set it to false. Further such cases are not reported`,
-      )
   }
 
   #retry(): number {

@@ -207,7 +207,7 @@ function logReplaced(
   if (state !== 'failed') return
   log.warn(
     hasFailed
-      ? `startOrSignal has replaced the failed run ${id} of queue ${queue}, which can no longer be retried. The signals that its waits had received are not sent again, so give its steps more retries if their work must not be lost. With defaults: '0.8', such a run is kept`
+      ? `startOrSignal has replaced the failed run ${id} of queue ${queue}, which can no longer be retried. The signals that its waits had received are not sent again, so give its steps more retries if their work must not be lost. With queue: { keepFailedRuns: true }, such a run is kept`
       : `startOrSignal has replaced the cancelled run ${id} of queue ${queue}, whose cleanup had failed and can no longer be retried`,
   )
 }

@@ -68,8 +68,7 @@ export interface LimitState {
   readonly pausedSinceMs: number
   readonly pausedUntilMs: number
   /**
-   * The turns that the present slow start has given out. A replica of release 0.5.0 drops it, which
-   * only lets the next round give them out again.
+   * The turns that the present slow start has given out.
    */
   readonly resumed?: number
   /** The end of the lane that had the last turn. */

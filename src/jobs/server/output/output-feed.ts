@@ -26,7 +26,7 @@ export class OutputFeed {
   readonly id: string
   readonly stored: StoredOutput
   readonly #clock: Clock
-  readonly #access: Pick<QueueAccess, 'flags' | 'isMerging'>
+  readonly #access: Pick<QueueAccess, 'isMerging'>
   readonly #recent = new RecentChunks()
   /** It was read before the marks. It is undefined while the job may be moving between nodes. */
   #job: Pick<JobReport, 'attempts' | 'error' | 'state'> | undefined
@@ -47,12 +47,7 @@ export class OutputFeed {
   #heardMs: number
   #isClosed = false
 
-  constructor(
-    clock: Clock,
-    access: Pick<QueueAccess, 'flags' | 'isMerging'>,
-    queue: Queue,
-    id: string,
-  ) {
+  constructor(clock: Clock, access: Pick<QueueAccess, 'isMerging'>, queue: Queue, id: string) {
     this.#clock = clock
     this.#access = access
     this.queue = queue
@@ -170,8 +165,7 @@ export class OutputFeed {
     const isNews = after > from || rewind !== null || end !== null
     if (!isNews) return undefined
     // A reader compares the offsets that it has, so all of them must be of one kind.
-    const checks = valid === 0 ? this.#access.flags.checksOutputOffsets : isChecked(request.after)
-    if (!checks) return { rewind, chunks, after, revision, end }
+    if (valid !== 0 && !isChecked(request.after)) return { rewind, chunks, after, revision, end }
     for (const chunk of chunks) chunk[0] = marks.checked(chunk[0])
     const offsets = { rewind: rewind && marks.checked(rewind), after: marks.checked(after) }
     return { ...offsets, chunks, revision, end }

@@ -66,7 +66,7 @@ function isTimeZone(name: string): boolean {
 
 /**
  * Rewrites steps such as `5/15`, which Quartz and Kubernetes allow, as `5-59/15`. Schedules are
- * stored in that form, because croner reads no other, and so neither do earlier releases.
+ * stored in that form, because croner reads no other.
  */
 export function withRangedSteps(cron: string): string {
   const fields = cron.trim().split(/\s+/)

@@ -212,7 +212,7 @@ export class LocalCatalog implements QueueCatalog {
     return this.#schedules.of(name)
   }
 
-  /** The schedules of release 0.5.0 have no salt yet. */
+  /** A stored schedule may have no salt yet. */
   #salted<S extends ScheduleInit>(schedule: S): S {
     if (schedule.salt !== undefined) return schedule
     return { ...schedule, salt: this.#deps.env.random.ulid(), idsSinceMs: this.#schedules.nowMs() }

@@ -22,8 +22,8 @@ export function withDeclaredDefaults(
 }
 
 /**
- * Returns `current` with the given options applied. The others keep their values, so an older
- * release that does not name an option cannot reset it during a rolling deploy.
+ * Returns `current` with the given options applied. The others keep their values, so a release of
+ * the application that does not name an option cannot reset it during a rolling deploy.
  * @throws {QueueOptionError} If a value is invalid.
  * @throws {UnknownQueueOptionError} If there is no such option.
  */

@@ -148,7 +148,7 @@ export class PostgresSchedules {
 
   /**
    * Sends the message of a tick. The statement that adds it also moves the schedule on, so a node
-   * can be frozen at any point. Nodes of earlier releases recognise the tick by its id.
+   * can be frozen at any point.
    */
   async #send(
     ...[name, schedule, options, nextMs]: Parameters<SchedulesDeps['send']>
@@ -184,7 +184,7 @@ export class PostgresSchedules {
   }
 }
 
-/** Replicas of release 0.5.0 compute this id too. */
+/** All replicas compute the same id for a tick. */
 function postgresTickId(queue: string, schedule: StoredSchedule): string {
   return tickId(schedule, [queue, schedule.name, schedule.dueMs])
 }

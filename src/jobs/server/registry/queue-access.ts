@@ -3,12 +3,7 @@
  * that a process without a fabric needs. A node uses the subclass in serving/fabric-access.ts.
  */
 
-import {
-  type DefaultFlags,
-  type DefaultsRelease,
-  defaultFlagsOf,
-  type Env,
-} from '../../../core/base/index.ts'
+import { type Env } from '../../../core/base/index.ts'
 import type { Call } from '../../../core/rpc/calls.ts'
 import type { EventLog } from '../../../core/telemetry/index.ts'
 import { MpregError, type RawJson, workflowOfQueue } from '../../../core/wire/index.ts'
@@ -31,7 +26,6 @@ export interface ServiceHost {
   readonly settings: {
     readonly clusterId: string
     readonly clientMessageBytesMax: number
-    readonly defaults: DefaultsRelease | null | undefined
   }
   readonly events?: Pick<EventLog, 'report'> | undefined
   nodeId(): string
@@ -79,12 +73,10 @@ export interface CloneProblem {
 export const BEING_MERGED = 'it is being merged, so try again when that has ended'
 
 export class QueueAccess {
-  readonly flags: DefaultFlags
   readonly #host: ServiceHost
   readonly #queues: QueueRegistry
 
   constructor(host: ServiceHost, queues: QueueRegistry) {
-    this.flags = defaultFlagsOf(host.settings.defaults)
     this.#host = host
     this.#queues = queues
   }

@@ -20,8 +20,8 @@ const SHARES = 'queue.shared_routes'
 /** The storage namespace for schedules, keyed by queue name. */
 const SCHEDULES = 'queue.schedules'
 /**
- * The storage namespace with the names of the queues that require encryption. Release 0.7.0 drops
- * that option when it changes another, and the requirement must come back after the next upgrade.
+ * A file may list the queues that require encryption in this namespace, and lack that option in
+ * their definitions. A name is removed when its definition is written.
  */
 const ENCRYPTION_REQUIRED = 'queue.encryption_required'
 
@@ -45,8 +45,8 @@ export class QueueDefinitions {
   }
 
   add(name: string, config: QueueConfig): void {
-    this.#setEncryptionRequired(name, config.require_encryption === true)
     this.#store.queues.define(name, JSON.stringify(config))
+    this.#unlist(name)
   }
 
   /** Removes a queue with its messages and jobs. */
@@ -55,7 +55,7 @@ export class QueueDefinitions {
     const removals = jobs.map(({ key }) => ['pair', JOBS, key, null] as const)
     if (removals.length > 0) this.#store.queues.change(name, removals)
     this.#store.queues.drop(name)
-    this.#setEncryptionRequired(name, false)
+    this.#unlist(name)
     for (const namespace of [ROUTES, SHARES, SCHEDULES, PAUSED, FIRST_CONFIG])
       this.#store.keys.remove(namespace, name)
   }
@@ -106,11 +106,10 @@ export class QueueDefinitions {
     this.#write(SCHEDULES, name, schedules, schedules.length > 0)
   }
 
-  #setEncryptionRequired(name: string, isRequired: boolean): void {
-    if (isRequired === this.#encryptionRequired.has(name)) return
-    this.#write(ENCRYPTION_REQUIRED, name, true, isRequired)
-    if (isRequired) this.#encryptionRequired.add(name)
-    else this.#encryptionRequired.delete(name)
+  #unlist(name: string): void {
+    if (!this.#encryptionRequired.has(name)) return
+    this.#store.keys.remove(ENCRYPTION_REQUIRED, name)
+    this.#encryptionRequired.delete(name)
   }
 
   #read<T>(namespace: string, name: string, what: string): T | undefined {

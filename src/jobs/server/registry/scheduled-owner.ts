@@ -1,7 +1,6 @@
 /**
  * The user who owns the jobs of a schedule. It travels and lies in PostgreSQL as one of the options
- * of the message, which earlier releases refuse. In SQLite it is a member of the schedule, which
- * they ignore.
+ * of the message. In SQLite it is a member of the schedule.
  */
 import { InvalidOptionError, userJobId } from '../../../core/wire/index.ts'
 import type { QueueSendOptions } from '../../wire/index.ts'

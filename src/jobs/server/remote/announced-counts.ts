@@ -41,7 +41,7 @@ export function countsText(counts: AnnouncedCounts): string {
   return NAMES.map((name) => counts[name]).join(' ')
 }
 
-/** Returns undefined if the queue announced no counts, as is the case in releases up to 0.3.0. */
+/** Returns undefined if the queue announced no counts, as that of a Python node does. */
 export function announcedCounts({
   metadata,
 }: Pick<QueueEntry, 'metadata'>): AnnouncedCounts | undefined {

@@ -15,8 +15,7 @@ export function troubleOf({ isPaused }: Queue, faults: readonly QueueFault[]): s
 }
 
 /**
- * Describes a queue's announced fault. Returns null if its node reports none, or runs an older
- * release.
+ * Describes a queue's announced fault. Returns null if its node reports none.
  */
 export function announcedFault({ metadata }: Pick<QueueEntry, 'metadata'>): string | null {
   const { trouble } = metadata

@@ -532,7 +532,7 @@ export class QueueFederation {
   #possibleMakers(id: string): readonly string[] {
     const { catalog, fabric } = this.#deps
     const maker = makerOf(id)
-    // Nodes of release 0.1 generate ids that do not name a node.
+    // Python nodes generate ids that do not name a node.
     if (maker === undefined) return fabric.siblings()
     return maker !== fabric.nodeId && catalog.node(maker) !== undefined ? [maker] : []
   }

@@ -65,7 +65,9 @@ export interface UnavailableReport {
    * deletion in Unix milliseconds.
    */
   readonly deleted: readonly (readonly [claim: string, ms: number])[]
-  /** The id of the reporting node's storage, or null if it has none. Older releases omit it. */
+  /**
+   * The id of the reporting node's storage, or null if it has none. It is absent if it is unknown.
+   */
   readonly storage_id?: string | null | undefined
 }
 

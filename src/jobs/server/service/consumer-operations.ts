@@ -28,7 +28,6 @@ import {
 import { JOB_POSTPONED_SECONDS } from '../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
-  KNOWS_ENCRYPTION_TAG,
   QUEUE_RECEIVE_MAX,
   type QueueInput,
   type ReceivedQueueMessage,
@@ -43,8 +42,11 @@ import { waitMsOf } from './job-requests.ts'
 import type { JobServiceDeps, Operation } from './operation.ts'
 import { operation, operationAtQueue } from './operation.ts'
 
-/** The tag of `queue_nack` on a node that takes its argument `cause`. */
-export const TAKES_CAUSE_TAG = 'takes-cause'
+/**
+ * Nodes of 0.8.0 forward the argument `cause` only to a node whose `queue_nack` has the second tag,
+ * and merge an encrypted queue only into one that has the first.
+ */
+const NACK_TAGS = ['knows-encryption', 'takes-cause']
 
 export function consumerOperations(access: QueueAccess, deps: JobServiceDeps): Operation[] {
   return [
@@ -128,8 +130,7 @@ function receiveOperation(
       wait_seconds: wait,
       subscriber_id: subscriberId,
       max_bytes: bytesMax,
-      // Release 0.4.0 refuses an argument that it does not know.
-      ...(onlyCancelling && { only_cancelling: true }),
+      only_cancelling: onlyCancelling,
     })
     return access.at(name, input.local_only, call, kwargs, (queue) => {
       const waitSeconds = waitMsOf(call, wait) / 1000
@@ -168,16 +169,10 @@ function nackOperation(access: QueueAccess, deps: JobServiceDeps): Operation {
   return operation(
     'queue_nack',
     (input, call) => {
-      const { cause, frame, local_only: isLocal, queue_name: name, token, ...others } = input
-      // Earlier releases refuse an argument that they do not know.
-      const kwargs = () => ({
-        ...others,
-        ...(token && { token }),
-        ...(frame && { frame }),
-        ...(cause && { cause }),
-      })
+      const { local_only: isLocal, queue_name: name, ...others } = input
+      const kwargs = () => others
       const answer = access.at(name, isLocal, call, kwargs, (queue) => reject(queue, input, deps))
-      // Only the node that the consumer calls can say what it takes. Other callers need not know.
+      // Consumers of 0.8.0 send `frame` and `cause` only while their node says that it takes them.
       const { subscriber_id: id } = input
       if (isLocal || (programIn(id) === undefined && !extendsMessages(id))) return answer
       return andThen(answer, (given) => ({
@@ -186,7 +181,7 @@ function nackOperation(access: QueueAccess, deps: JobServiceDeps): Operation {
         takes_cause: true as const,
       }))
     },
-    { tags: [KNOWS_ENCRYPTION_TAG, TAKES_CAUSE_TAG] },
+    { tags: NACK_TAGS },
   )
 }
 
@@ -252,9 +247,9 @@ const TEXT_CHARACTERS_MAX = 300
  */
 function noteOperation(access: QueueAccess, meters: MessageMeters | undefined): Operation {
   return operation('queue_note_work', (input, call) => {
-    const { attributes, local_only: isLocal, queue_name: queue, ...others } = input
-    // Earlier releases refuse an argument that they do not know.
-    const kwargs = () => ({ ...others, ...(attributes !== null && { attributes }) })
+    const { local_only: isLocal, queue_name: queue, ...others } = input
+    const { attributes } = input
+    const kwargs = () => others
     return access.at(queue, isLocal, call, kwargs, ({ name }) => {
       meters?.noted(name, input.message_id.slice(0, TEXT_CHARACTERS_MAX), {
         nestedMs: millisecondsIn(input.nested_ms),

@@ -87,7 +87,7 @@ export function eventOperation(
       events.map((one, at) => ({ job_id: idOfEvent(one), is_new: areNew[at] ?? true }))
     try {
       checkRequiredEncryption(queue, triggers, events)
-      const planned = access.flags.defersBulkEvents ? floods.admit(queue, inOrder) : inOrder
+      const planned = floods.admit(queue, inOrder)
       if (!prepares) return { events: answer(await storeEvents(queue, planned)) }
       const row = shared ? await prepareEvents(queue, shared, planned) : null
       return { events: answer([]), queue_id: shared?.id ?? null, row }

@@ -45,7 +45,7 @@ export function jobOperations(
     operation(
       'queue_job_submit_many',
       ({ payloads, queue_name }, call) => {
-        // Another node gets the jobs one by one, because its release may not know batches.
+        // Each job is routed by itself, so another node gets them one by one.
         const single = ownCall(deps.host.env, call.caller, 'queue_job_submit', call.remainingMs())
         return Promise.all(payloads.map((payload) => submit({ queue_name, payload }, single)))
       },
@@ -129,9 +129,14 @@ function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: JobServiceDeps)
     if (creates && (await access.isMissing(queueName, 0))) await access.create(queueName)
     if (mustExist && !isKnown && (await access.isMissing(queueName, APPEARING_MS)))
       return notFound(queueName)
-    // Release 0.3.0 refuses an argument that it does not know.
-    const more = policy === null ? {} : { on_dependency_failure: policy }
-    const kwargs = () => ({ payload: job.payload, topic, options, job_id: id, after, ...more })
+    const kwargs = () => ({
+      payload: job.payload,
+      topic,
+      options,
+      job_id: id,
+      after,
+      on_dependency_failure: policy,
+    })
     return access.at(queueName, isLocal, call, kwargs, (queue) =>
       measuredSend(
         meters,
@@ -168,8 +173,6 @@ function statusOperation(access: QueueAccess, jobs: NodeJobs): Operation {
       waitMs: waitMsOf(call, waitSeconds),
       versions: versions ?? {},
       bytesMax: access.bytesFor(call, bytes),
-      // A node of release 0.7.0 always sends versions, and would take a late key for missing.
-      awaitsKeys: isLocal && Boolean(versions),
     }
     try {
       const reports = await jobs.search.status(queueName, isLocal, call, request)
@@ -215,9 +218,7 @@ function referencesIn(queue: string, given: readonly unknown[]): JobReference[] 
 /** The operation that forks a run. */
 function forkOperation(access: QueueAccess, jobs: NodeJobs, { meters }: JobServiceDeps): Operation {
   return operation('queue_job_fork', (input, call) => {
-    const { job_id: id, local_only: _, queue_name: name, replace, ...others } = input
-    // Earlier releases refuse an argument that they do not know.
-    const kwargs = { ...others, ...(replace && { replace }) }
+    const { job_id: id, local_only: _, queue_name: name, ...kwargs } = input
     return jobs.change(input, call, kwargs, async (queue) => {
       // During a merge, another queue of this name may already have the fork.
       if (access.isMerging(queue)) throw new JobMovingError(name, id)
@@ -226,7 +227,7 @@ function forkOperation(access: QueueAccess, jobs: NodeJobs, { meters }: JobServi
         id: input.fork_id ?? jobs.newId(),
         repeatKey: jobs.newId(),
         copiesSignals: input.copy_signals,
-        replaces: replace,
+        replaces: input.replace,
         timeoutMs: input.timeout_ms ?? undefined,
         headers: (input.headers ?? undefined) as ForkOrder['headers'],
         isDryRun: input.dry_run,

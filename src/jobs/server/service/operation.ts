@@ -129,23 +129,8 @@ export function operationAtQueue<Name extends QueueOperationName>(
     const cluster = hasCluster ? access.clusterFor(call, input.target_cluster ?? null) : undefined
     if (cluster !== undefined) input.target_cluster = cluster
     const kwargs = () => {
-      const {
-        keep_for_retry,
-        local_only: _isLocal,
-        queue_name: _name,
-        tags,
-        tell_last,
-        token,
-        ...others
-      } = input
-      // Earlier releases refuse an argument that they do not know.
-      return {
-        ...others,
-        ...(tags && { tags }),
-        ...(tell_last && { tell_last }),
-        ...(token && { token }),
-        ...(keep_for_retry && { keep_for_retry }),
-      }
+      const { local_only: _isLocal, queue_name: _name, ...others } = input
+      return others
     }
     return access.at(name, isLocal, call, kwargs, (queue) => run(queue, named, call), cluster)
   }

@@ -91,9 +91,6 @@ function signalOperation(access: QueueAccess, jobs: NodeJobs, env: Env): Operati
       const value = checkedSignal(input)
       // During a merge, each copy of the run gets the signal, and must know it by the same key.
       const key = input.signal_id ?? jobs.newId()
-      // Earlier releases refuse an argument that they do not know.
-      const keeping = input.keep_for_retry && { keep_for_retry: true }
-      const starting = input.is_starting && { is_starting: true }
       const asOfMs = input.as_of_ms ?? undefined
       const condition = conditionOf(parsed(input.match))
       const [ageMs, seenMs] = [input.age_ms ?? undefined, input.seen_ms ?? undefined]
@@ -103,8 +100,8 @@ function signalOperation(access: QueueAccess, jobs: NodeJobs, env: Env): Operati
         name,
         value: new RawJson(value),
         signal_id: key,
-        ...keeping,
-        ...starting,
+        keep_for_retry: input.keep_for_retry,
+        is_starting: input.is_starting,
         ...fence,
         ...defined({ as_of_ms: asOfMs, match: condition?.match, age_ms: ageMs, seen_ms: seenMs }),
       }
@@ -226,7 +223,7 @@ function prepareStartOperation(
 }
 
 /**
- * Clients of all releases take a signal for refused if the state is `completed`, `cancelled` or
+ * Clients take a signal for refused if the state is `completed`, `cancelled` or
  * `removed`, so every refusal is reported as one of those.
  * @throws JobArgumentError
  */

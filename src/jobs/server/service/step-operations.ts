@@ -1,8 +1,7 @@
 /** The operations with which workers store the steps of jobs. */
 
-import { encodeJson, RpcError } from '../../../core/wire/index.ts'
+import { encodeJson } from '../../../core/wire/index.ts'
 import {
-  CANCEL_SIGNAL,
   CHECKPOINT_CHARACTERS_MAX,
   type JobHistoryPage,
   type StepRecord,
@@ -22,9 +21,6 @@ import type { QueueAccess } from '../registry/queue-access.ts'
 import { checkPlaces, claimOf } from './job-requests.ts'
 import type { Operation } from './operation.ts'
 import { operation, operationAtQueue } from './operation.ts'
-
-/** The code of HTTP for a conflict. A worker of release 0.4.0 gives its run back on it. */
-const CONFLICT = 409
 
 export function stepOperations(
   access: QueueAccess,
@@ -133,14 +129,9 @@ function closeOperation(access: QueueAccess): Operation {
 
 function suspendOperation(access: QueueAccess): Operation {
   return operation('queue_job_suspend', (input, call) => {
-    const { local_only: isLocal, queue_name: name, token, wait: given, ...others } = input
-    const { attempt, job_id: id, signals, wake_at: at } = input
-    // Earlier releases refuse an argument that they do not know.
-    const kwargs = () => ({
-      ...others,
-      ...(given !== null && { wait: given }),
-      ...(token !== null && { token }),
-    })
+    const { local_only: isLocal, queue_name: name, ...others } = input
+    const { attempt, job_id: id, signals, wait: given, wake_at: at } = input
+    const kwargs = () => others
     return access.at(name, isLocal, call, kwargs, async ({ config, jobs }) => {
       checkPlaces(name, id, { signals, attempt })
       const wakeAt = at === null || at > LATEST_SECONDS ? null : Math.max(0, at)
@@ -160,13 +151,10 @@ function historyOperation(access: QueueAccess, jobs: NodeJobs): Operation {
     return jobs.at(input, call, kwargs, async (queue) => {
       const page = await queue.jobs.steps.history(id, steps, signals)
       queue.encryption.checkReadable(id, page)
-      const isCancelling = page.signals.some((text) =>
-        text.startsWith(`{"name":"${CANCEL_SIGNAL}"`),
-      )
-      if (!isCancelling && !access.isMerging(queue)) return fitting(page, kwargs.max_bytes)
-      const [report] = await queue.jobs.reports([id])
-      if (report?.state === 'unknown') throw new JobMovingError(queueName, id)
-      if (isCancelling && report?.state === 'running') throw cannotUnwind(queueName, id)
+      if (access.isMerging(queue)) {
+        const [report] = await queue.jobs.reports([id])
+        if (report?.state === 'unknown') throw new JobMovingError(queueName, id)
+      }
       return fitting(page, kwargs.max_bytes)
     })
   })
@@ -190,12 +178,6 @@ function exportOperation(access: QueueAccess, jobs: NodeJobs): Operation {
       return { ...fitting(page, room), head }
     })
   })
-}
-
-/** Workers of release 0.4.0 read with `queue_job_history`, and would ignore the cancellation. */
-function cannotUnwind(queue: string, id: string): RpcError {
-  const message = `run ${id} of queue ${queue} is being cancelled, and only a worker of release 0.5.0 or later can run its cleanup; upgrade the worker, or cancel the run with force`
-  return new RpcError({ code: CONFLICT, message })
 }
 
 /** @throws JobArgumentError */

@@ -8,11 +8,9 @@ import type { Call } from '../../../core/rpc/index.ts'
 import { commands, nearestName } from '../../../core/telemetry/index.ts'
 import {
   answeredError,
-  MISSING_FUNCTION_TEXT,
   type MpregError,
   type QueueEntry,
   RawJson,
-  REPORT_FUNCTION,
   remoteFailure,
 } from '../../../core/wire/index.ts'
 import type { QueueSendResult } from '../../wire/index.ts'
@@ -37,21 +35,19 @@ import type { QueueMerging } from '../remote/merging/merging.ts'
 import { EXCHANGE_FUNCTION, REPORTS_CLONES_TAG } from '../remote/merging/node-questions.ts'
 import { type Announced, targetOf, willMerge } from '../remote/merging/ownership.ts'
 import { OutputLinks } from '../remote/output-links.ts'
-import { TAKES_CAUSE_TAG } from '../service/consumer-operations.ts'
 import type { JobServiceDeps } from '../service/operation.ts'
 import type { JoinedQueues } from './joined-queues.ts'
 import { SETTLING, settleAnywhere } from './merging-calls.ts'
 import { ReplacedProcess } from './replaced-process.ts'
 
-/** The node that has the queue runs a release or an implementation that lacks the function. */
+/** The node that has the queue is a Python node, or has not announced the function. */
 export class QueueFunctionMissingError extends QueueUnreachableError {
   /** It is sent to the caller with the error. */
   readonly explanation: { readonly missing_function: string }
 
   constructor(queue: string, node: string, fun: string) {
-    const remedy =
-      'A Python node only accepts sends; upgrade any other node to this release, and start it with --enable-queue'
-    super(queue, node, `${MISSING_FUNCTION_TEXT.write(fun)}. ${remedy}`)
+    const remedy = 'A Python node only accepts sends; start any other node with --enable-queue'
+    super(queue, node, `it offers no ${fun}. ${remedy}`)
     this.explanation = { missing_function: fun }
   }
 }
@@ -312,8 +308,7 @@ export class FabricAccess extends QueueAccess {
       offered.find(({ node_id }) => node_id === node) ??
       (own && cluster && { ...own, node_id: node, cluster_id: cluster })
     if (fabric === undefined || !entry) throw new QueueFunctionMissingError(queue, node, call.fun)
-    const known = call.fun === 'queue_nack' ? this.#rejectionFor(node, entry.tags, kwargs) : kwargs
-    const answer = await fabric.callNode(entry, { kwargs: known }, call)
+    const answer = await fabric.callNode(entry, { kwargs }, call)
     const why = routeFailure(answer)
     if (why !== undefined)
       throw new QueueUnreachableError(queue, node, `there is no route to it (${why})`)
@@ -436,20 +431,6 @@ export class FabricAccess extends QueueAccess {
     return new QueueNotFoundError(
       `Queue ${queueName} does not exist in cluster ${cluster}, but in cluster ${elsewhere.cluster_id}: to use that queue, set target_cluster`,
     )
-  }
-
-  /** Leaves out the arguments that the release of the queue's node would refuse. */
-  #rejectionFor(node: string, tags: readonly string[], kwargs: Arguments): Arguments {
-    const { cause, frame, ...others } = kwargs
-    if (frame === undefined && cause === undefined) return kwargs
-    if (!this.#takesFrames(node)) return others
-    return tags.includes(TAKES_CAUSE_TAG) ? kwargs : { ...others, frame: frame ?? null }
-  }
-
-  /** The argument `frame` of `queue_nack` came with the release that judges routes. */
-  #takesFrames(node: string): boolean {
-    const reports = this.joined?.fabric.catalog.functionsNamed(REPORT_FUNCTION) ?? []
-    return reports.some(({ node_id, tags }) => node_id === node && tags.includes('judge-3'))
   }
 
   #unreachable(

@@ -291,7 +291,7 @@ export class JobSearch implements JobFinder {
 
   async #ask(holder: Holder, call: Call, request: StatusRequest): Promise<JobReport[]> {
     if ('queue' in holder) {
-      // A user's node may be of an earlier release, which would pass the errors on.
+      // The application's users must not get the details of errors.
       const withErrors = knownUser(call.caller) === undefined
       return this.#reports.status(holder.queue, { ...request, withErrors }, call.signal)
     }
@@ -309,8 +309,8 @@ export class JobSearch implements JobFinder {
 }
 
 /**
- * Without a wait, only the versions of seen ends matter to the other node. Sending none tells it
- * that this node understands the report of a late encryption key.
+ * Without a wait, only the versions of seen ends matter to the other node. A node of 0.8.0
+ * reports a late encryption key only if it gets none.
  */
 function versionsToSend({ versions, waitMs }: StatusRequest): StatusRequest['versions'] | null {
   const isEnd = (version: unknown) => String(version).startsWith(PAST_VERSION)
@@ -324,8 +324,8 @@ function withoutCopy(report: CopyReport): JobReport {
 }
 
 /**
- * Whether a holder that failed may have the caller's jobs. It cannot if its release does not
- * support jobs, or if it refuses the caller's cluster.
+ * Whether a holder that failed may have the caller's jobs. It cannot if it is a Python
+ * node, or if it refuses the caller's cluster.
  */
 function mayHideJobs(error: unknown): boolean {
   if (error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden) return false

@@ -67,7 +67,7 @@ function countingCopy<A extends Answer>(
   if (own === undefined) return other && staying.report.state === 'waiting' ? leaving : undefined
   const source = claimOf(leaving.queue) as string
   const sent = new SentCopies(own.sent)
-  // Release 0.5.0 describes no copies, but it may be repeating an outcome that it has sent.
+  // The leaving queue describes no copy if it lacks the job, or does not know of the merge yet.
   if (other === undefined)
     return state === 'waiting' || state === sent.stateFrom(source) ? staying : undefined
   if (sent.replaces(source, other, own)) return leaving

@@ -22,32 +22,8 @@ export const WAITING_STAGES = "'delayed', 'waiting'"
 const inStage = (stage: string, key: string) =>
   `mpreg.job WHERE queue * 1 = @queue AND slot_stage = '${stage}' AND ${key} AND ${HAS_TICKET}`
 
-/** Whether a run of `fair_key` that has begun meets the condition. It reads only that key. */
-const anyHolder = (condition: string) =>
-  `(SELECT bool_or(${condition}) FROM ${inStage('begun', 'slot_key = fair_key')})`
-
-/**
- * `keys` are the changed keys of which a run has stepped aside. The subquery has the snapshot of
- * the statement, so it still sees the changes that the function deletes.
- */
-const advanceSlots = statement<
-  { queue: number; max: number; findsOverlap: boolean },
-  { begun: number; ids: string; keys: string | null }
->(`
-  SELECT begun, to_json(superseded)::text AS ids,
-    CASE WHEN @findsOverlap::boolean AND begun > 0 THEN (
-      SELECT json_agg(fair_key)::text
-      FROM (
-        SELECT DISTINCT key AS fair_key
-        FROM (SELECT key FROM mpreg.slot_change WHERE queue = @queue ORDER BY id LIMIT @max) first
-        WHERE key <> '' OFFSET 0) changed
-      WHERE ${anyHolder('slot_depth < 0')}) END AS keys
-  FROM mpreg.advance_slots(@queue, @max)`)
-
-/** Only a run that shares its slot with others than its ancestors has `slot_ancestors`. */
-const readOverlap = statement<{ queue: number; keys: string[] }, { key: string }>(`
-  SELECT fair_key AS key FROM unnest(@keys::text[]) fair_key
-  WHERE ${anyHolder('slot_ancestors IS NOT NULL')} LIMIT 1`)
+const advanceSlots = statement<{ queue: number; max: number }, { begun: number; ids: string }>(`
+  SELECT begun, to_json(superseded)::text AS ids FROM mpreg.advance_slots(@queue, @max)`)
 
 /** The job then resumes like one whose sleep is over. */
 const admitJob = statement<{ queue: number; id: string }>(`
@@ -197,22 +173,9 @@ export class PostgresJobSlots {
     this.#query = query
   }
 
-  async advance(
-    queue: number,
-    max: number,
-    { findsOverlap = false } = {},
-  ): Promise<{ begun: number; superseded: string[]; yieldedKeys?: string[] }> {
-    const [row] = await advanceSlots(this.#query, { queue, max, findsOverlap })
-    return {
-      begun: row?.begun ?? 0,
-      superseded: JSON.parse(row?.ids ?? '[]'),
-      ...(row?.keys && { yieldedKeys: JSON.parse(row.keys) }),
-    }
-  }
-
-  /** @param keys The `yieldedKeys` of `advance`, which are in their stored form. */
-  async hasOverlap(queue: number, keys: string[]): Promise<boolean> {
-    return (await readOverlap(this.#query, { queue, keys })).length > 0
+  async advance(queue: number, max: number): Promise<{ begun: number; superseded: string[] }> {
+    const [row] = await advanceSlots(this.#query, { queue, max })
+    return { begun: row?.begun ?? 0, superseded: JSON.parse(row?.ids ?? '[]') }
   }
 
   async admit(queue: number, id: string): Promise<void> {

@@ -3,8 +3,8 @@
  * rank each time that the backlog of its flow has doubled. A short flow therefore waits only for
  * the first jobs of a long one. The store orders by rank, so the backlog need not be in memory.
  *
- * No job gets a higher rank than an unfinished one of its order key. Release 0.7.0 gives its jobs
- * the rank 0, which is below all levels, so each key also keeps its order after a rollback.
+ * No job gets a higher rank than an unfinished one of its order key. A job that was stored
+ * without a flow has the rank 0, which is below all levels.
  */
 import type { JobRow } from '../../../storage/index.ts'
 import type { QueueMessage } from '../../../wire/index.ts'

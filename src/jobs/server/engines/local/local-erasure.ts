@@ -74,7 +74,7 @@ export class LocalErasure implements ErasureStore {
       this.jobs.parts(id, JOB_PARTS.scheduled, ''),
     ])
     if (job === undefined) return undefined
-    // Release 0.6.0 stores a tick without the part.
+    // A stored tick may have this time only in its message.
     const scheduledMs = scheduled
       ? Number(scheduled.value)
       : scheduledMsOf(job.message?.options ?? {})

@@ -40,7 +40,6 @@ export class LocalTransfer implements MessageTransfer {
   #deadLettersTaken = 0
   /** When {@link endedJobs} was last called for all jobs. */
   #endedJobsMs = 0
-  #ordersKeys = false
 
   constructor(
     state: LocalQueueState,
@@ -75,13 +74,7 @@ export class LocalTransfer implements MessageTransfer {
     return limits.inFlight === 0 && reserved.size === 0 && this.#enqueuer.backlogSize <= messages
   }
 
-  begin({ ordersKeys } = { ordersKeys: false }): void {
-    const { log, messages, name } = this.#state
-    this.#ordersKeys = ordersKeys
-    if (!ordersKeys && messages.values().some(({ place }) => place === 'blocked'))
-      log.warn(
-        `queue ${name} is being merged, so a message may pass an earlier one with its order key; set defaults: '0.8' to prevent that`,
-      )
+  begin(): void {
     this.#state.gate.stop('transferring')
     // End the pending receives, so that those consumers ask the other node.
     this.#state.receivers.answerAllEmpty()
@@ -238,12 +231,12 @@ export class LocalTransfer implements MessageTransfer {
     for (;;) {
       const busyKeys = this.#busyKeys()
       const isFree = ({ message }: StoredMessage): boolean =>
-        !(this.#ordersKeys && busyKeys.has(orderKeyIn(message.options)))
+        !busyKeys.has(orderKeyIn(message.options))
       const waiting = this.#contents.waiting()
       const ready = inOrder(waiting)
       const end = ready.findIndex((stored) => backlog?.goesBefore(stored) === true)
       const next = waiting
-        .filter((stored) => this.#ordersKeys && holdsKeyUntilRetry(stored))
+        .filter(holdsKeyUntilRetry)
         .concat(end === -1 ? ready : ready.slice(0, end))
       this.#found = next.filter(isFree)
       if (this.#found.length > 0 || next.length > PASSED_MAX) return
@@ -262,7 +255,7 @@ export class LocalTransfer implements MessageTransfer {
 
   #leavingMessage(stored: StoredMessage, message: QueueMessage): LeavingMessage {
     const { order: number, place, readyMs } = stored
-    const isDelayed = place === 'delayed' && !(this.#ordersKeys && holdsKeyUntilRetry(stored))
+    const isDelayed = place === 'delayed' && !holdsKeyUntilRetry(stored)
     const delay_seconds = isDelayed
       ? Math.max(0, (readyMs - this.#state.env.clock.monotonic()) / 1000)
       : 0

@@ -367,7 +367,6 @@ function jobFactsOf(message: QueueMessage): PostgresJobFacts {
     rivals: rivalsOf(id, options.headers[RUN_REPLACES_HEADER]),
     timeoutMs: timeoutMsOf(options),
     scheduledMs: scheduledMsOf(options),
-    // Older nodes dispatch no events.
     isOfEvent: eventMsOf(options) !== undefined || undefined,
     // How the database counts other characters depends on its encoding.
     timeOffset: /^[ -~]*$/.test(beforeTime) ? beforeTime.length : undefined,

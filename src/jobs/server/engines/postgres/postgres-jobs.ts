@@ -359,7 +359,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     if (signals !== 0) this.signals.ended(id)
     const { number, wakes } = this.#queue
     this.#report(jobReport(id, 'completed', { attempts, progress, progressCount, signals, result }))
-    // A replica of release 0.6.0 would pass a ciphertext on as the result.
+    // The news carries no ciphertext, so replicas read an encrypted result from the database.
     if (progressCount === 0 && !result?.startsWith(ENCRYPTED_JSON))
       wakes.completed([number, id, attempts, result ?? 'null'])
     else wakes.wake(number)

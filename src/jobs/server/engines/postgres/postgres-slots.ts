@@ -42,19 +42,12 @@ export class PostgresSlots implements SlotStore {
     this.#listener = listener
   }
 
-  async advance({ findsOverlap = false } = {}): ReturnType<SlotStore['advance']> {
+  async advance(): ReturnType<SlotStore['advance']> {
     const { number } = this.#queue
-    const { begun, superseded, yieldedKeys } = await this.#store.advance(number, ADVANCED_AT_ONCE, {
-      findsOverlap,
-    })
-    // This is read before the workers are woken, because the run may end at once.
-    const hasOverlap =
-      begun > 0 &&
-      yieldedKeys !== undefined &&
-      (await this.#store.hasOverlap(number, yieldedKeys).catch(() => false))
+    const { begun, superseded } = await this.#store.advance(number, ADVANCED_AT_ONCE)
     this.#queue.begun(begun)
     if (begun > 0) this.#queue.changed()
-    return { begun, hasOverlap, superseded }
+    return { begun, superseded }
   }
 
   async lend(id: string, relay: string, lenders: readonly Lender[]): Promise<void> {

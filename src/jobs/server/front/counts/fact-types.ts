@@ -1,6 +1,5 @@
 /**
  * The facts that nodes report about their queues, which the doctor and the queue lists evaluate.
- * Optional fields may also be absent because the reporting node runs an older release.
  */
 import { type FactsOf, factsOf } from '../../../../core/telemetry/index.ts'
 
@@ -72,8 +71,7 @@ const trouble = {
    */
   lost_consumers: optional(listOf(lostConsumer)),
   /**
-   * The current dead letters, grouped by their consumer's error. Older releases group them by the
-   * queue's reason.
+   * The current dead letters, grouped by their consumer's error.
    */
   deaths: optional(listOf(death)),
   /** The time until the queue is full, if it keeps growing as in the last few minutes. */

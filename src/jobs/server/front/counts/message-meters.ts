@@ -123,10 +123,7 @@ export class MessageMeters {
   #wall = 0
   #wallReadMs = Number.NEGATIVE_INFINITY
 
-  readonly #boundsTraces: boolean
-
-  constructor(clock: Clock, work: WorkTable, boundsTraces = false) {
-    this.#boundsTraces = boundsTraces
+  constructor(clock: Clock, work: WorkTable) {
     this.#clock = clock
     this.#work = work
     this.causes = new ErrorCauses(work.errors)
@@ -275,7 +272,7 @@ export class MessageMeters {
     const { at, attempt, error, name, started_at: startedAt } = record
     if (this.#cutShort.size >= NOTES_MAX) this.#cutShort.clear()
     if (record.limit !== undefined) this.#cutShort.add(copiedText(id))
-    if (this.#boundsTraces && record.generation) this.#noteGeneration(queue, id, record.generation)
+    if (record.generation) this.#noteGeneration(queue, id, record.generation)
     if (attempt === undefined) return
     const workflow = workflowOfQueue(queue) ?? queue
     const meter = this.#steps.meter(`${workflow}/${foldIds(name)}`, this.#labelsOf(consumer))

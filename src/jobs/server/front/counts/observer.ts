@@ -19,8 +19,6 @@ import { MessageMeters } from './message-meters.ts'
 
 export interface QueueMeterDeps {
   readonly clock: Clock
-  /** Whether long chains of messages begin new traces. */
-  readonly boundsTraces?: boolean
   /** The node's name. */
   readonly systemName: string
   readonly events: Pick<EventLog, 'answered' | 'report'>
@@ -36,7 +34,6 @@ export type QueueMeter = QueueObserver &
   Pick<QueueMeterDeps, 'waiting'>
 
 export function createQueueMeter({
-  boundsTraces,
   clock,
   events,
   refusals,
@@ -47,7 +44,7 @@ export function createQueueMeter({
 }: QueueMeterDeps): QueueMeter {
   const sends = work.meter('queue_send', '')
   const outcomes = work.meter('queue_outcome', '')
-  const meters = new MessageMeters(clock, work, boundsTraces)
+  const meters = new MessageMeters(clock, work)
   const reader = new SystemReader(clock, {
     system: 'queue',
     systemName,

@@ -43,7 +43,6 @@ function encrypted<T extends Sent>({ cipher, env }: QueueState, given: T): T {
 
 /** Names the lines in which a send keeps its place while keys are being looked up. */
 export function linesOf(cipher: QueueCipher, send: Send): string[] {
-  if (!cipher.passesLookups) return ['queue']
   const { headers, order_key, replace_key } = send.options
   // The job that stands for an event must not be stored before the other copies.
   const event = headers[EVENT_HEADER]

@@ -1,7 +1,7 @@
 /**
  * Finds the key with which a write of a job is encrypted. A job keeps the key that it got when it
- * was sent, and a job that was sent unencrypted stays so, because an older worker may have it.
- * rekey-run.ts has the one exception.
+ * was sent, and a job that was sent unencrypted stays so, because a worker without keys may have
+ * it. rekey-run.ts has the one exception.
  *
  * The token of a delivery names that key, so the writes of a worker need no lookup. A node without
  * encryption does not recognise such a token. It therefore stores nothing for the worker, and tells

@@ -70,14 +70,9 @@ export class QueueCipher {
     return this.keyring !== undefined || this.isRequired
   }
 
-  /** Whether work may pass other work whose key is being looked up. Events have no other order. */
-  get passesLookups(): boolean {
-    return this.queue === EVENTS_QUEUE || this.keyring?.flags.passesSlowKeyLookups === true
-  }
-
   /** Whether a list or a poll goes on without a key whose lookup is late. */
   get readsPastLateKeys(): boolean {
-    return this.keyring?.hasLookups === true && this.keyring.flags.passesSlowKeyLookups
+    return this.keyring?.hasLookups === true
   }
 
   /**
@@ -95,9 +90,8 @@ export class QueueCipher {
     return keyId
   }
 
-  #queueFor({ flags, hasKeyFor }: Keyring, payload: RawJson | string = 'null'): string {
-    if (this.queue !== EVENTS_QUEUE || !hasKeyFor || !flags.choosesEventKeysByWorkflow)
-      return this.queue
+  #queueFor({ hasKeyFor }: Keyring, payload: RawJson | string = 'null'): string {
+    if (this.queue !== EVENTS_QUEUE || !hasKeyFor) return this.queue
     const text = typeof payload === 'string' ? payload : payload.text
     const workflow: unknown = JSON.parse(text)?.delivery?.workflow
     return typeof workflow === 'string' ? workflowQueue(workflow) : this.queue

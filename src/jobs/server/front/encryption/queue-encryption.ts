@@ -61,7 +61,7 @@ export class QueueEncryption {
   ): Promise<ReceivedQueueMessage[]> {
     const { cipher } = this
     let messages = taken
-    if (asksAgain && cipher.passesLookups) messages = await this.#withoutLate(messages, consumer)
+    if (asksAgain) messages = await this.#withoutLate(messages, consumer)
     if (cipher.isRequired) messages = await this.#withoutRefused(messages, consumer)
     const all = await cipher.withKeys(() =>
       messages.map((message) => ({
@@ -203,7 +203,7 @@ export class QueueEncryption {
     // A user's text may resemble a ciphertext, so the job's message decides about those.
     const refusal = this.refusalOf(id, { result, message: (await jobs.stored(id))?.message })
     if (refusal === undefined) return report
-    // Release 0.6.0 ignores `unreadable`, and must not take a ciphertext for the outcome.
+    // The report has no outcome, so that no caller can take a ciphertext for it.
     return { ...jobReport(id, 'waiting'), unreadable: String(refusal) }
   }
 }

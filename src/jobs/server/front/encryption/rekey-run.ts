@@ -38,7 +38,7 @@ export async function rekeyRun(
   const { cipher } = state
   const { keyring } = cipher
   // Without a token, the delivery goes on after the restart, and keeps its message.
-  if (!keyring?.flags.rekeysContinuedRuns || claim.token === undefined) return undefined
+  if (keyring === undefined || claim.token === undefined) return undefined
   if (!keyring.hasKeyFor && keyIdInToken(claim.token) === keyring.current) return undefined
   try {
     const rekeyed = await rekeyMessage(state, jobs, claim.id)

@@ -18,7 +18,7 @@ export interface JobCopy {
   readonly sinceMs: number
   /**
    * The number of signals of a job that {@link waitsWithoutMessage}. A signal can change such a
-   * job without changing its row. Release 0.5.0 does not send it.
+   * job without changing its row.
    */
   readonly signalCount?: number | undefined
 }

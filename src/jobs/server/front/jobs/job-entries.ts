@@ -1,6 +1,6 @@
 /**
- * A job as one JSON value. Jobs travel in this form when queues are merged, and release 0.3.0 also
- * stored them in it. That release skips the fields that it does not know.
+ * A job as one JSON value. Jobs travel in this form when queues are merged. A file from before
+ * the table of jobs also stores them in it.
  */
 import { JOB_PARTS, type JobPart, type JobRow } from '../../../storage/index.ts'
 import { dependencyPart } from './job-parts.ts'

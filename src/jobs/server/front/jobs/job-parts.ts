@@ -22,7 +22,7 @@ import type { JobHold, JobStore, StoredJobMessage } from './job-store.ts'
 
 /**
  * A dependency's outcome is stored as its result or, if it has none, as this marker followed by
- * `[state, error, error_details]`. Earlier releases neither write nor read the third member.
+ * `[state, error, error_details]`. A stored outcome may lack the third member.
  */
 const FAILURE_PREFIX = '!'
 
@@ -82,8 +82,8 @@ export function holdPart({ job_id: id, key }: JobHold): JobPart & { readonly id:
 
 /**
  * Returns the hold for the waiter that a message announces, if any. It ends when that waiter is
- * linked as a parent, which nodes of all releases do. By then, the waiter has a hold of its own
- * if its node places holds. `enqueueAdded` adds the same part in PostgreSQL.
+ * linked as a parent. By then, the waiter has a hold of its own.
+ * `enqueueAdded` adds the same part in PostgreSQL.
  */
 export function announcedHolds({ headers }: QueueSendOptions): JobPart[] {
   const waiter = headers?.[JOB_WAITER_HEADER]

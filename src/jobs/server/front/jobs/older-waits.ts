@@ -1,6 +1,5 @@
 /**
- * Reads what a run waits for from the words that releases up to 0.7.0 have stored without a kind.
- * Those releases read the words of today's records too, so the wording must not change.
+ * Reads what a run waits for from the words of a wait that was stored without its kind.
  */
 import { WAIT_FOR_SLOT, WAIT_FOR_TIMER, workflowQueue } from '../../../../core/wire/index.ts'
 import type { WaitCause } from '../../../storage/index.ts'

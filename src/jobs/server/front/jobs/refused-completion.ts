@@ -3,8 +3,7 @@
  * cancelled during that delivery. Its worker may know of neither.
  *
  * The run is then delivered again, and that worker reads the cancellation before it replays the
- * function. Its decision stands, so a worker without the flag `cancelsReturnedRuns` completes the
- * run after one further replay.
+ * function. Its decision stands, even if it completes the run.
  */
 import {
   CANCEL_SIGNAL,

@@ -45,7 +45,7 @@ export function waitName(name: string): string {
   return storable(foldIds(name))
 }
 
-/** Returns what a stored wait is for, whichever release has stored it. */
+/** Returns what a stored wait is for, also if it was stored without its kind. */
 export function causeOf({ kind, names, reason }: WaitCause): WaitCause {
   return kind === undefined ? causeInWords(reason) : { reason, kind, names }
 }
@@ -94,7 +94,7 @@ function storable(name: string): string {
   return name.replaceAll('\0', '\uFFFD').toWellFormed()
 }
 
-/** Releases up to 0.7.0 parse these words, as older-waits.ts does. */
+/** `causeInWords` parses these words, so the wording must not change. */
 function reasonOf(
   kind: RunWait['kind'],
   names: readonly string[],

@@ -13,8 +13,8 @@
  * 4. Once the first run of a slot has ended, the others lend it ahead of the line only if they
  *    cannot go on otherwise. A chain of detached runs therefore starves no other run.
  * 5. An open run is cancelled if an open run with a later start has its replace key and its owner.
- * 6. A run that is being cancelled is not held, but it counts. The same goes for the children that
- *    workers of release 0.5.0 mark as nested or admit.
+ * 6. A run that is being cancelled is not held, but it counts. The same goes for a run that was
+ *    admitted, or stored with the header `x-mpreg-run-nested`.
  * 7. If runs can never go on because they wait for each other, a held one among them is cancelled.
  *    See jobs/deadlocks.ts.
  * 8. A run that has borrowed its slot can step aside while it is suspended. It still keeps the slot
@@ -41,11 +41,8 @@ export interface SlotStore {
   /**
    * Begins the runs whose turn has come. Calls on one node must not overlap.
    * @returns Their number, and some of the runs that rule 5 cancels and that are not cleaning up.
-   *   With `findsOverlap`, it also says whether one has begun in a slot that a sibling has yielded.
    */
-  advance(options?: {
-    readonly findsOverlap: boolean
-  }): Promise<{ begun: number; superseded: readonly string[]; hasOverlap?: boolean }>
+  advance(): Promise<{ begun: number; superseded: readonly string[] }>
   /**
    * Notes which runs of this queue wait for a run through one relay, in place of the earlier ones.
    * It has no effect on a run that has begun.

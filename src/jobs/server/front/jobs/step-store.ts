@@ -19,7 +19,7 @@ export interface StepClaim {
   readonly id: string
   readonly consumer: string
   readonly attempt: number
-  /** Workers of earlier releases send none, so any delivery with that consumer and attempt fits. */
+  /** If a caller sends none, any delivery with that consumer and attempt fits. */
   readonly token?: string | undefined
 }
 

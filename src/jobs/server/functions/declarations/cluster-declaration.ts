@@ -153,7 +153,7 @@ export class ClusterDeclaration {
       return this.#deferred(`${node} has the queue and is unreachable: ${problem}`)
     const peer = declaringNodes(fabric, access.clusterId).find(({ id }) => id === node)
     if (peer === undefined)
-      return this.#deferred(`${node} has the queue, and its release cannot change options`)
+      return this.#deferred(`${node} has the queue, and cannot change its options`)
     try {
       const kwargs = { queue_name: name, config: given, local_only: true }
       return await access.onceKnown(await askToDeclare(fabric, peer, kwargs, call, ANSWER_MS))
@@ -163,7 +163,7 @@ export class ClusterDeclaration {
     }
   }
 
-  /** Lets the queues that older calls created on single nodes merge with the declared one. */
+  /** Lets the separate queues of single nodes merge with the declared one. */
   async #gatherSeparateQueues(declaration: Declaration): Promise<void> {
     if (this.#deps.claims === undefined) return
     const separate = this.#reachable(declaration.name).filter(

@@ -50,8 +50,6 @@ const HAD_SIBLINGS = ['queue.storage', 'had_siblings'] as const
 const NEW_MS = 60_000
 
 export class MergeClaims {
-  /** The flag `mergesQueuesOnRequest` of this node. */
-  readonly mergesOnRequest: boolean
   readonly history = new StorageHistory()
   readonly dropped = new DroppedClaims()
   /** When this process has made each claim, in monotonic milliseconds. */
@@ -63,12 +61,7 @@ export class MergeClaims {
   #storageId: string | undefined
   #hadSiblings = false
 
-  constructor(
-    env: Pick<Env, 'clock' | 'log' | 'random'>,
-    storage: () => NodeStorage | undefined,
-    { mergesQueuesOnRequest = false } = {},
-  ) {
-    this.mergesOnRequest = mergesQueuesOnRequest
+  constructor(env: Pick<Env, 'clock' | 'log' | 'random'>, storage: () => NodeStorage | undefined) {
     this.#env = env
     this.#storage = storage
   }
@@ -88,7 +81,7 @@ export class MergeClaims {
     // A node whose disk is full still starts. It is then recognised by its claims alone.
     this.#storageId = await this.#storageIdIn(keys).catch(() => undefined)
     await this.history.open(keys, clock)
-    if (this.mergesOnRequest) await this.dropped.open(keys)
+    await this.dropped.open(keys)
   }
 
   async #storageIdIn(keys: NodeStorage['keys']): Promise<string> {
@@ -122,8 +115,8 @@ export class MergeClaims {
   }
 
   /**
-   * Returns the id of a queue's claim, or undefined if the queue is separate or was created by an
-   * older release.
+   * Returns the id of a queue's claim, or undefined if the queue is separate or was stored
+   * without a claim.
    */
   idOf(queue: string): string | undefined {
     const id = this.#claims.get(queue)?.id
@@ -135,7 +128,7 @@ export class MergeClaims {
     return this.#claims.get(queue)?.id === APART
   }
 
-  /** Returns the stored claim of a queue, or undefined if an older release created the queue. */
+  /** Returns the stored claim of a queue, or undefined if the queue was stored without one. */
   of(queue: string): OwnClaim | undefined {
     return this.#claims.get(queue)
   }
@@ -163,7 +156,7 @@ export class MergeClaims {
 
   /** Returns the node for whose queue this one was set aside. */
   ownerOf(queue: string): string | undefined {
-    return this.mergesOnRequest ? this.#claims.get(queue)?.owner : undefined
+    return this.#claims.get(queue)?.owner
   }
 
   setOwner(queue: string, owner: string | undefined): void {
@@ -245,8 +238,7 @@ export class MergeClaims {
   }
 
   /** Answers a node that has these claims, and may be a twin (see cloned-storage.ts). */
-  historyFor(claims: readonly string[] = []): object | undefined {
-    if (!this.mergesOnRequest) return undefined
+  historyFor(claims: readonly string[] = []): object {
     const dropped = claims
       .map((claim) => ({ claim, droppedMs: this.dropped.droppedMs(claim) }))
       .filter(({ droppedMs }) => droppedMs !== undefined)
@@ -256,14 +248,13 @@ export class MergeClaims {
   announced(queue: string): OwnershipMetadata {
     const claim = this.#claims.get(queue)
     const target = claim?.to ?? this.ownerOf(queue)
-    const use = this.mergesOnRequest ? this.history.uses.at(-1) : undefined
+    const use = this.history.uses.at(-1)
     return {
       ...(claim && { claim: claim.id }),
-      ...(this.mergesOnRequest && { merges: 'on_request' as const }),
+      merges: 'on_request',
       ...(target !== undefined && { moves_to: target }),
       ...(claim?.replaces !== undefined && { replaces: claim.replaces }),
-      ...(this.mergesOnRequest &&
-        claim?.forcedMs !== undefined && { forced_ms: String(claim.forcedMs) }),
+      ...(claim?.forcedMs !== undefined && { forced_ms: String(claim.forcedMs) }),
       ...(this.#storage() && { stored: 'yes' as const }),
       ...(this.#storageId !== undefined && { storage_id: this.#storageId }),
       ...(use && { opened_ms: String(use.openedMs) }),

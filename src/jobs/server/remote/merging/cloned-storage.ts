@@ -68,7 +68,7 @@ export class ClonedStorage {
   /** Asks the nodes that may have this storage, because no catalog shows what they have dropped. */
   search(): void {
     const { claims, clusterId, fabric } = this.#deps
-    if (!claims.mergesOnRequest || this.#restoredClaims().length === 0) return
+    if (this.#restoredClaims().length === 0) return
     const storages = this.#storages()
     const nodes = fabric.catalog
       .functionsNamed(EXCHANGE_FUNCTION)
@@ -86,8 +86,7 @@ export class ClonedStorage {
 
   /** Resolves when no running comparison is likely to set a queue aside any more. */
   async settled(): Promise<void> {
-    const { claims, env, stopping } = this.#deps
-    if (!claims.mergesOnRequest) return
+    const { env, stopping } = this.#deps
     const storages = this.#storages()
     const waits = Array.from(this.#comparing, ([node, done]) =>
       storages.has(node) ? done : Promise.race([done, pause(env.timers, STRANGER_MS, stopping)]),
@@ -182,17 +181,17 @@ export class ClonedStorage {
     })
     if (answer === undefined || stopping.aborted) return
     this.#hasAnswered.set(node, true)
-    // Older releases, and nodes that merge by themselves, answer `no_queue`.
+    // A node of 0.8.0 that merges by itself answers `no_queue`.
     const { dropped = [], uses } = Object(answer) as HistoryAnswer
     this.#noteOutlived(node, uses ?? [])
     const hasOutlivedAll = dropped.every(({ droppedMs }) =>
       hasOutlivedDrop(claims.history.uses, uses ?? [], droppedMs),
     )
     if (hasOutlivedAll && !this.#isTwin(node)) return
-    if (uses === undefined || !claims.mergesOnRequest) {
+    if (uses === undefined) {
       if (!this.#hasWarned)
         this.#warn(
-          `this node and ${node} run on copies of one disk, so messages that were already handled may be delivered again. Stop the clone. It sets its queues aside by itself only if both nodes run MPREG 0.8 or later with defaults: '0.7' or later`,
+          `this node and ${node} run on copies of one disk, so messages that were already handled may be delivered again. Stop the clone. It cannot set its queues aside by itself until ${node} is upgraded`,
         )
       this.#hasWarned = true
       return

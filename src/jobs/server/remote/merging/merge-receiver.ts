@@ -19,7 +19,7 @@ import type { SetAsideJobs } from './set-aside-jobs.ts'
 import type { TransferredMessages } from './transferred-messages.ts'
 
 interface MergeReceiverDeps
-  extends Pick<QueueTransferDeps, 'claims' | 'encryptionMark' | 'env' | 'laneLines' | 'queues'> {
+  extends Pick<QueueTransferDeps, 'claims' | 'env' | 'laneLines' | 'queues'> {
   readonly fabric: Pick<FabricHost, 'synced'>
   readonly asideJobs: SetAsideJobs
   readonly sources: MergeSources
@@ -43,7 +43,6 @@ export class MergeReceiver {
    */
   serve(request: MoveRequest, payloads: readonly unknown[]): Promise<MoveAnswer> {
     return this.#turns.run(request.source, async () => {
-      if (request.is_encrypted) await this.#deps.encryptionMark.set()
       try {
         return await this.#answer(request, payloads)
       } catch (error) {

@@ -7,7 +7,7 @@ import { AWAY_MS_MAX, claimOf, targetOf } from './ownership.ts'
 import type { QueueCopies } from './queue-copies.ts'
 import type { QueueTransferDeps } from './queue-transfer.ts'
 
-/** It has `name` and not `queue`, so that release 0.6.0 answers `no_queue` and changes nothing. */
+/** Asks the node of a source whether its queue is still being moved here. */
 export interface MovingQuestion {
   readonly kind: 'is_moving'
   readonly name: string

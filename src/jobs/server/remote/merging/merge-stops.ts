@@ -50,10 +50,8 @@ export class MergeStops {
    */
   async restarted(stored: readonly Queue[], review: () => Promise<void>): Promise<void> {
     const { claims, env, fabric } = this.#deps
-    const held = stored.filter(
-      ({ moves }) => moves?.hasOpenJob() || (claims.mergesOnRequest && !moves?.isEmpty),
-    )
-    if (!claims.hadSiblings || (claims.mergesOnRequest ? stored : held).length === 0) return
+    const held = stored.filter(({ moves }) => moves?.hasOpenJob() || !moves?.isEmpty)
+    if (!claims.hadSiblings || stored.length === 0) return
     this.awaitsCluster = true
     for (const queue of held) this.#hold(queue, UNKNOWN_SOURCE)
     const deadlineMs = env.clock.monotonic() + FIRST_LINK_MS

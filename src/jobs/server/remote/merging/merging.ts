@@ -245,8 +245,7 @@ export class QueueMerging {
 
   /** Whether the node has restarted, and has yet to learn if its queues were replaced. */
   get mayBeReplaced(): boolean {
-    const { claims } = this.#deps
-    return claims.mergesOnRequest && this.#stops.awaitsCluster
+    return this.#stops.awaitsCluster
   }
 
   #moveTo(queue: Queue, owner: QueueEntry): QueueTransfer {
@@ -280,7 +279,7 @@ export class QueueMerging {
   /** Runs {@link review} for all queues of this node. */
   reviewAll(): void {
     const { claims, env, queues } = this.#deps
-    if (claims.mergesOnRequest) claims.history.noteRunning(env.clock)
+    claims.history.noteRunning(env.clock)
     this.#clones.search()
     const names = new Set(queues.open.list().map(({ name }) => name))
     for (const [name, { atMs }] of this.#moved)

@@ -26,15 +26,15 @@ export const AWAY_MS_MAX = 120_000
  */
 export interface OwnershipMetadata {
   /**
-   * The claim's id, or {@link APART}. It is absent if the node runs another implementation or an
-   * older release, or if such a node created the queue.
+   * The claim's id, or {@link APART}. It is absent for the queue of a Python node, for one that
+   * such a node has created, and for one that was stored without a claim.
    */
   readonly claim?: string
   /** Present if the queue survives a restart of its node. */
   readonly stored?: 'yes'
   /** Identifies the storage of its node, which stays the same when the node's address changes. */
   readonly storage_id?: string
-  /** When a node that merges on request has opened its storage, in Unix milliseconds. */
+  /** When its node has opened its storage, in Unix milliseconds. */
   readonly opened_ms?: string
   /** The node to which the queue's messages are being moved. */
   readonly moves_to?: string
@@ -45,7 +45,7 @@ export interface OwnershipMetadata {
   readonly replaces?: string
   /** When an operator has forced the queue, in Unix milliseconds. */
   readonly forced_ms?: string
-  /** Present if its node has the flag `mergesQueuesOnRequest`. */
+  /** A node of 0.8.0 leaves this out if it merges queues by itself. */
   readonly merges?: 'on_request'
 }
 
@@ -67,8 +67,8 @@ export function isStored({ metadata }: Pick<QueueEntry, 'metadata'>): boolean {
 }
 
 /**
- * Whether two entries of one name describe the same queue, whatever addresses they name. Older
- * releases announce no `storage_id`, so the claim counts too.
+ * Whether two entries of one name describe the same queue, whatever addresses they name. A
+ * queue in memory has no `storage_id`, so the claim counts too.
  */
 export function isSameQueue(a: Pick<QueueEntry, 'metadata'>, b: typeof a): boolean {
   const { storage_id: storage } = a.metadata
@@ -102,14 +102,14 @@ export function identityOf(entry: Pick<QueueEntry, 'metadata'>): string {
 }
 
 /**
- * Returns when an operator has forced a queue, or else 0. Release 0.6.0 stored only what the queue
- * replaces, which counts as the earliest time.
+ * Returns when an operator has forced a queue, or else 0. A stored claim may say only what the
+ * queue replaces, which counts as the earliest time.
  */
 export function forcedMsOf({ metadata }: Pick<QueueEntry, 'metadata'>): number {
   return Number(metadata.forced_ms) || Number(metadata.replaces !== undefined)
 }
 
-/** Both nodes must have the flag. A node without it would begin to merge by itself. */
+/** Both nodes must say so, because a node of 0.8.0 may begin to merge by itself. */
 export function mergeOnRequest(a: Announced, b: Announced): boolean {
   return a.metadata.merges === 'on_request' && b.metadata.merges === 'on_request'
 }

@@ -5,7 +5,6 @@ import { TopicExchange } from '../../../../core/pubsub/index.ts'
 import { RawJson } from '../../../../core/wire/index.ts'
 import { QUEUES_PRESETS } from '../../front/config.ts'
 import { MergeClaims } from './claims.ts'
-import { EncryptionMark } from './encryption-mark.ts'
 import { type MoveRequest, QueueTransfer } from './queue-transfer.ts'
 
 const YEARLY = {
@@ -21,7 +20,7 @@ const YEARLY = {
 /** A queue with one message, or none, that moves to a node which answers as it is told. */
 async function setUp(
   answer: (kind: string, tries: number) => unknown,
-  { isEmpty = false, isResumed = false, isImport = false, hasKeys = false } = {},
+  { isEmpty = false, isResumed = false, isImport = false } = {},
 ) {
   const env = createVirtualEnv({ seed: 1 })
   const exchange = new TopicExchange(env, {
@@ -29,26 +28,23 @@ async function setUp(
     subscriptionsPerOwnerMax: 2,
   })
   const queues = createQueues({ env, exchange }, QUEUES_PRESETS.reliable)
-  const claims = new MergeClaims(env, () => undefined, { mergesQueuesOnRequest: isImport })
+  const claims = new MergeClaims(env, () => undefined)
   queues.create('jobs')
   await claims.claim('jobs')
   if (isImport) claims.setOwner('jobs', 'a')
   if (!isEmpty) queues.send('jobs', 't', 1)
   queues.local.schedule('jobs', YEARLY)
-  const offers: object[] = []
   const asked: string[] = []
   const requests: MoveRequest[] = []
   const move = new QueueTransfer(
     {
       env,
       fabric: {
-        catalog: { functionsNamed: () => offers as never },
         nodeId: 'b',
         nodeProblem: () => undefined,
       },
       queues: queues.local,
       claims,
-      encryptionMark: new EncryptionMark(() => undefined, { hasKeys }),
       ask(_node, request) {
         const { kind } = request
         requests.push(request as MoveRequest)
@@ -65,7 +61,7 @@ async function setUp(
     isResumed,
     new AbortController().signal,
   )
-  return { asked, claims, env, move, offers, queues, requests }
+  return { asked, claims, env, move, queues, requests }
 }
 
 describe('a queue that moves to another node', () => {
@@ -78,17 +74,6 @@ describe('a queue that moves to another node', () => {
     await move.done
     expect(asked).toEqual(['begin', 'begin', 'messages', 'messages', 'end'])
     expect(queues.get('jobs')).toBeUndefined()
-  })
-
-  it('sends no ciphertexts to an unreachable node that returns with release 0.6.0', async () => {
-    let isBack = false
-    const { asked, env, offers, queues } = await setUp(() => isBack && 'done', { hasKeys: true })
-    await env.advance(3_000)
-    isBack = true
-    offers.push({ node_id: 'a', tags: [] })
-    await env.advance(3_000)
-    expect(asked).not.toContain('messages')
-    expect(await queues.get('jobs')?.receive({ subscriberId: 'w' })).toHaveLength(1)
   })
 
   it('delivers nothing when the import of a queue that was set aside is abandoned', async () => {

@@ -9,7 +9,7 @@
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import type { Env, LogScope } from '../../../../core/base/index.ts'
 import type { QueueEntry, RawJson } from '../../../../core/wire/index.ts'
-import { EVENTS_QUEUE, KNOWS_ENCRYPTION_TAG } from '../../../wire/index.ts'
+import { EVENTS_QUEUE } from '../../../wire/index.ts'
 import type { HeldQueue } from '../../diagnosis/division-doctor.ts'
 import type { LaneLines, LineMember } from '../../events/lane-lines.ts'
 import type { JobEntry } from '../../front/jobs/job-entries.ts'
@@ -19,7 +19,6 @@ import type { FollowQueue } from '../../front/subscriptions.ts'
 import type { LocalCatalog } from '../../registry/local-catalog.ts'
 import type { QueueSources } from '../../registry/queue-definitions.ts'
 import type { MergeClaims } from './claims.ts'
-import type { EncryptionMark } from './encryption-mark.ts'
 import type { AskNode } from './node-questions.ts'
 import { AWAY_MS_MAX, claimOf } from './ownership.ts'
 import { SentSources } from './sent-sources.ts'
@@ -32,19 +31,16 @@ export type MoveRequest = {
   readonly queue: string
   /** The claim of the source queue. */
   readonly source: string
-  /** Set if the source may hold ciphertexts. */
-  readonly is_encrypted?: true
 } & (
   | {
       readonly kind: 'begin'
       readonly node: string
       readonly sources: QueueSources
       readonly is_paused: boolean
-      /** Release 0.7.0 ignores this field. */
       readonly requires_encryption?: true
       /**
        * Set if `sources` were added or changed after the first request, so that they replace those
-       * of the target. Release 0.5.0 ignores this field, and takes only the new ones.
+       * of the target.
        */
       readonly is_update?: true
     }
@@ -52,14 +48,14 @@ export type MoveRequest = {
   | {
       readonly kind: 'keys'
       readonly keys: readonly string[]
-      /** The events in the lines of failed lanes, in order. Release 0.7.0 ignores this field. */
+      /** The events in the lines of failed lanes, in order. */
       readonly line_members?: readonly LineMember[]
     }
   | { readonly kind: 'messages'; readonly messages: readonly MovedMessage[] }
   | {
       readonly kind: 'jobs'
       readonly jobs: readonly JobEntry[]
-      /** These entries are taken before `jobs`. Release 0.3.0 skips this field and the next. */
+      /** These entries are taken before `jobs`. */
       readonly staged?: readonly JobEntry[]
       /** If present, every outcome so far has been sent, and these jobs still run at the source. */
       readonly running?: readonly string[]
@@ -79,22 +75,17 @@ export interface MovedMessage {
 /**
  * The target's reply. `no_queue` means that its queue no longer exists. `not_here` means that its
  * messages are being moved elsewhere too. `busy` means that one of the jobs is still in use there,
- * so that the request must be repeated. Release 0.5.0 takes that for no reply, and repeats it too.
+ * so that the request must be repeated.
  */
 export type MoveAnswer = (typeof MOVE_ANSWERS)[number]
 const MOVE_ANSWERS = ['done', 'no_queue', 'not_here', 'busy'] as const
 
 export interface QueueTransferDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
-  readonly fabric: Pick<FabricHost, 'nodeId' | 'nodeProblem'> & {
-    readonly catalog: Pick<FabricHost['catalog'], 'functionsNamed'>
-  }
+  readonly fabric: Pick<FabricHost, 'nodeId' | 'nodeProblem'>
   readonly queues: LocalCatalog
   readonly claims: MergeClaims
-  readonly encryptionMark: EncryptionMark
   readonly ask: AskNode
-  /** The flag `ordersMergedKeys`. */
-  readonly ordersKeys?: boolean | undefined
   /** Returns this node's lines of failed events, which move with the queue of events. */
   laneLines?(): LaneLines
   /** Announces a queue again after its metadata has changed. */
@@ -114,8 +105,6 @@ const RETRY_MS = 1_000
 const POLL_MS = 100
 /** How often the other node hears that jobs still run here. It waits for `SILENCE_MS` at most. */
 const RUNNING_REPORT_MS = 2_000
-
-class OlderTargetError extends Error {}
 
 export class QueueTransfer {
   /** The node that gets the messages. It changes if that node returns at another address. */
@@ -169,9 +158,7 @@ export class QueueTransfer {
     this.#stopping = stopping
     this.#isLasting = isLasting
     this.target = target
-    this.#moves.begin({
-      ordersKeys: this.#deps.ordersKeys === true || this.#queue.name === EVENTS_QUEUE,
-    })
+    this.#moves.begin()
     this.done = this.#run().catch((error: unknown) => this.#failed(error))
   }
 
@@ -214,7 +201,6 @@ export class QueueTransfer {
   async #run(): Promise<void> {
     const { announce, claims, fabric, queues } = this.#deps
     const { name } = this.#queue
-    this.#checkTargetReadsCiphertexts()
     await claims.setTarget(name, this.target)
     announce(this.#queue)
     this.#log.info(`queue leaves name=${name} to=${this.target}`)
@@ -234,7 +220,7 @@ export class QueueTransfer {
       // for a moment.
       this.#sent = new SentSources(sources)
       await this.#giveUpSources({ hidesQueue: false })
-      if (this.#mayTakeJobs) await this.#sendOutcomes()
+      await this.#sendOutcomes()
       await this.#sendKeys()
       await this.#sendLines()
     }
@@ -252,16 +238,6 @@ export class QueueTransfer {
     await this.#deps.ask(this.target, this.#about('end'))
     // Lines without their events hold up nothing, and expire by themselves.
     await this.#lines?.clear().catch(() => {})
-  }
-
-  #checkTargetReadsCiphertexts(): void {
-    if (!this.#deps.encryptionMark.isSet) return
-    const offers = this.#deps.fabric.catalog.functionsNamed('queue_nack')
-    const offer = offers.find(({ node_id }) => node_id === this.target)
-    if (offer !== undefined && !offer.tags.includes(KNOWS_ENCRYPTION_TAG))
-      throw new OlderTargetError(
-        'its messages may be encrypted, and that node runs a release without encryption; upgrade it',
-      )
   }
 
   /** Sends the repeat keys, because repeated sends go to the target from now on. */
@@ -298,7 +274,7 @@ export class QueueTransfer {
     do {
       if (!(await this.#sendMessages())) return false
       if (!(await this.#giveUpSources({ hidesQueue: true }))) return false
-      if (!(await this.#sendRemainingJobs())) return false
+      if (!(await this.#sendJobs(this.#moves.remainingJobs(this.#deps.bytesMax)))) return false
       // An event that was in flight may have joined a line since the lines were first sent.
       if (!(await this.#sendLines())) return false
     } while (!this.#moves.isEmpty)
@@ -356,35 +332,12 @@ export class QueueTransfer {
     // this one might never become empty.
     const isLast = this.#moves.isEmptyBut(batch.filter(({ stored }) => stored).length)
     if (isLast && !(await this.#giveUpSources({ hidesQueue: true }))) return false
-    if (this.#mayTakeJobs && !(await this.#sendJobs(this.#moves.queuedJobs(bytesMax, batch))))
-      return false
+    if (!(await this.#sendJobs(this.#moves.queuedJobs(bytesMax, batch)))) return false
     const request = { ...this.#about('messages'), messages: batch.map(withoutPayload) }
     const payloads = batch.map(({ message }) => message.payload)
     if ((await this.#answerTo(() => request, payloads)) !== 'done') return false
     // If the removal cannot be written now, it is retried later.
     await this.#moves.moved(batch).catch(() => {})
-    return true
-  }
-
-  /**
-   * Whether the target may accept jobs. It is false only if the target is known to run a release
-   * without job support.
-   */
-  get #mayTakeJobs(): boolean {
-    const { fabric } = this.#deps
-    const offers = fabric.catalog.functionsNamed('queue_job_status')
-    const isOffered = offers.some(({ node_id }) => node_id === this.target)
-    return isOffered || fabric.nodeProblem(this.target) !== undefined
-  }
-
-  /** Sends the remaining jobs. Returns false if the target does not accept them. */
-  async #sendRemainingJobs(): Promise<boolean> {
-    if (this.#mayTakeJobs) return this.#sendJobs(this.#moves.remainingJobs(this.#deps.bytesMax))
-    const { blocked, outcomes_kept: outcomes } = this.#queue.jobs.summary()
-    if (blocked + outcomes > 0)
-      this.#log.warn(
-        `queue ${this.#queue.name} loses ${blocked} blocked jobs and ${outcomes} outcomes: it is being merged into the queue of ${this.target}, whose release does not support jobs`,
-      )
     return true
   }
 
@@ -428,8 +381,6 @@ export class QueueTransfer {
     while (!this.#stopping.aborted && !this.#isDeleted) {
       const mustWait = !this.#isForced && (this.#isUndecided || this.#isLasting)
       if (!mustWait && fabric.nodeProblem(this.target) !== undefined) return undefined
-      // The release of a target that was unreachable is known only once it has returned.
-      this.#checkTargetReadsCiphertexts()
       const request = requestNow()
       if (request.kind === 'messages') this.#isUndecided = true
       const answer = await ask(this.target, request, payloads)
@@ -488,15 +439,12 @@ export class QueueTransfer {
     if (this.#stopping.aborted) return
     const retry = this.#isImport ? '' : '; the merge will be retried'
     const text = `queue ${this.#queue.name} could not be merged into the queue of ${this.target}`
-    // A node that encrypts withholds the message of a logged error.
-    if (error instanceof OlderTargetError) this.#log.error(`${text}: ${error.message}${retry}`)
-    else this.#log.error(text + retry, error)
+    this.#log.error(text + retry, error)
     await this.#stay().catch(() => {})
   }
 
   #about<const K extends MoveRequest['kind']>(kind: K) {
-    const mark = this.#deps.encryptionMark.isSet && ({ is_encrypted: true } as const)
-    return { kind, queue: this.#queue.name, source: this.#source, ...mark }
+    return { kind, queue: this.#queue.name, source: this.#source }
   }
 
   #pause(ms: number): Promise<void> {

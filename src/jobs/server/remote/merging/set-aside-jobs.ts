@@ -8,10 +8,6 @@
 
 import type { QueueTransferDeps } from './queue-transfer.ts'
 
-/**
- * These requests have no field `queue`, so older releases answer `no_queue`. They would otherwise
- * take an unknown kind for the beginning of a merge.
- */
 export type SetAsideRequest = {
   readonly name: string
   /** The claim of the copy. */

@@ -1,10 +1,9 @@
 /**
  * The queues of this node that have lost their name to another node's queue, and wait for an
- * operator to import or discard them (the flag `mergesQueuesOnRequest`).
+ * operator to import or discard them.
  *
  * Such a queue is in the state of one whose last messages are moving: it delivers nothing, has no
- * routes or schedules, and is neither found nor announced. Every call therefore goes to the owner,
- * also from nodes that know nothing of the flag.
+ * routes or schedules, and is neither found nor announced. Every call therefore goes to the owner.
  */
 
 import type { FabricHost } from '../../../../cluster/contract/index.ts'

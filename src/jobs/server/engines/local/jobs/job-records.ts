@@ -57,7 +57,10 @@ import type { FlowRanks } from '../flow-ranks.ts'
 import { JobArchive, type JobArchiveInit } from './job-archive.ts'
 import { type AttemptStart, RunningJobAttempts } from './running-attempts.ts'
 
-/** Release 0.3.0 stored jobs under these keys: the queue's name, a line break, and the job's id. */
+/**
+ * A file from before the table of jobs has them under these keys: the queue's name, a line break,
+ * and the job's id.
+ */
 export const JOBS = 'queue.jobs'
 const TIDY_MS = 10_000
 const ERROR_CHARACTERS_MAX = 2_000
@@ -634,7 +637,7 @@ export class JobRecords {
     this.#cancelTidying ??= this.#init.env.timers.every(TIDY_MS, () => this.tidy())
   }
 
-  /** Moves the jobs that release 0.3.0 has stored into the table, in one transaction. */
+  /** Moves the jobs that are stored under {@link JOBS} into the table, in one transaction. */
   #migrate({ storage }: NonNullable<JobRecordsInit['place']>): void {
     const { env, name } = this.#init
     const changes = storage.now.keys.list(JOBS, `${name}\n`, 0).flatMap(({ key, value }) => {

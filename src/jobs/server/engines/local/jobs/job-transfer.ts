@@ -83,7 +83,7 @@ export class LeavingJobs {
   }
 
   async *#entriesOf(row: JobRow, firstPage: readonly JobPart[]): AsyncGenerator<JobEntry> {
-    /** Release 0.3.0 skips staged entries, and needs these parts of a blocked job. */
+    /** `entryOf` joins these two parts of a blocked job, so they go into its last entry. */
     const last: JobPart[] = []
     let parts: JobPart[] = []
     let bytes = 0

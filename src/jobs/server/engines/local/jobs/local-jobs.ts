@@ -389,7 +389,7 @@ export class LocalJobs implements JobStore, JobMessages {
     }
   }
 
-  /** Release 0.3.0 kept the message of a failed job only as a dead letter. */
+  /** A failed job that was stored under `JOBS` has its message only as a dead letter. */
   async #messageText({ id, row, state }: JobRow): Promise<string | undefined> {
     const { deadLetters, defaults, messages } = this.#state
     if (row !== null) return this.#records.archive.messageBody(row)
@@ -517,8 +517,8 @@ export class LocalJobs implements JobStore, JobMessages {
 
   /**
    * Ends jobs whose message has disappeared without notice. The store removes expired messages
-   * without reading them, and a release without job support may have used the storage in the
-   * meantime. The node may also have crashed just after the store had replaced the message.
+   * without reading them.
+   * The node may also have crashed just after the store had replaced the message.
    */
   #endLost(ids: Iterable<string>): void {
     const { config, isClosed, messages, reserved } = this.#state

@@ -91,9 +91,7 @@ export class LocalSignals implements SignalStore {
     })
   }
 
-  /**
-   * Older releases name a relay only in a step.
-   */
+  /** A run that was stored without a list of descendants names a relay only in a step. */
   async #isMeantFor(id: string, { name }: NewJobSignal): Promise<boolean> {
     if (relayIn(name) !== name) return true
     const [link] = await this.#turns.parts(id, JOB_PARTS.descendant + name)

@@ -90,7 +90,7 @@ export class LocalSlots implements SlotStore, JobSlots {
     if (this.#lastOrder > 0) listener()
   }
 
-  async advance({ findsOverlap = false } = {}): ReturnType<SlotStore['advance']> {
+  async advance(): ReturnType<SlotStore['advance']> {
     const limit = this.#state.config.max_open_per_key ?? Number.POSITIVE_INFINITY
     const begin = ({ borrowed, ticket }: SlotGrant) =>
       this.#turns.withRow(ticket.id, (job) => {
@@ -102,8 +102,7 @@ export class LocalSlots implements SlotStore, JobSlots {
       })
     const grants = [...this.#lines.admissible(limit).take(ADVANCED_AT_ONCE)]
     const { length: begun } = await Promise.all(grants.map(begin))
-    const hasOverlap = findsOverlap && grants.some(({ borrowed }) => borrowed?.ancestors)
-    return { begun, hasOverlap, superseded: [...this.#lines.superseded().take(ADVANCED_AT_ONCE)] }
+    return { begun, superseded: [...this.#lines.superseded().take(ADVANCED_AT_ONCE)] }
   }
 
   async lend(id: string, relay: string, lenders: readonly Lender[]): Promise<void> {

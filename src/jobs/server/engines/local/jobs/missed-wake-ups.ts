@@ -1,7 +1,7 @@
 /**
- * Wakes the runs whose stored state says that they should be awake. While a node of release 0.7.0
- * or earlier was stopping, it stored signals and slots without resuming their runs. A run that is
- * woken in vain is only replayed and suspended again.
+ * Wakes the runs whose stored state says that they should be awake. A file that was written before
+ * 0.8.0 can have a signal or a slot whose run was not resumed, because its node was stopping. A run
+ * that is woken in vain is only replayed and suspended again.
  */
 import { pause } from '../../../../../core/base/index.ts'
 import type { JobScan } from '../../../../storage/index.ts'

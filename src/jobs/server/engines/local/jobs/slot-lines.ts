@@ -20,7 +20,7 @@ export interface SlotTicket {
   readonly depth?: number
   /**
    * The depths of the run's ancestors in that slot. It is left out if all earlier runs are its
-   * ancestors, as they always are in release 0.6.0.
+   * ancestors.
    */
   readonly ancestors?: readonly number[] | undefined
   /** It is set while a run that has begun does not use its slot. See rule 8. */
