@@ -259,7 +259,7 @@ describe('the visibility timeout', () => {
   it.each<[string, unknown, number, boolean, string[]]>([
     ['a lost connection', LOST, 2, false, []],
     ['an error', new Error('disk'), 2, false, ['will retry: disk']],
-    ['an older node', UNKNOWN, 1, false, ['does not extend messages']],
+    ['a restart of the only node with queues', UNKNOWN, 2, false, ['will retry']],
     ['a message that was taken back', { extended: false }, 1, true, []],
     ['a closed client', new ClientClosedError('closed'), 1, true, []],
   ])(
@@ -290,17 +290,11 @@ describe('an acknowledgement that the queue does not count', () => {
   })
 })
 
-it('rejects a message again without its frame if the client has moved to an older node', async () => {
-  const { deliver, finish, logged, node } = setUp({ onError() {} })
-  const hasFrames = () => node.of('queue_nack').map(({ kwargs }) => 'frame' in kwargs)
+it('names the frame in which a handler threw in its first rejection', async () => {
+  const { deliver, finish, node } = setUp({ onError() {} })
   await deliver()
   await finish(new Error('bad'))
-  await node.answer('queue_nack', { rejected: true, takes_frame: true })
-  await deliver()
-  await node.answer('queue_nack', new Error("got an unexpected keyword argument 'frame'"))
-  await node.answer('queue_nack', { rejected: true })
-  await deliver()
-  expect([hasFrames(), logged]).toEqual([[false, true, false, false], []])
+  expect(node.last('queue_nack').kwargs).toHaveProperty('frame')
 })
 
 describe('a job at its consumer', () => {
@@ -325,22 +319,22 @@ describe('a job at its consumer', () => {
   })
 
   it.each([
-    ['a lost connection', LOST, [1, 2, 3]],
-    ['an older node', UNKNOWN, [1, 1, 2]],
-  ])('is returned without its error after %s', async (_name, refusal, expected) => {
-    const { deliver, env, finish, logged, node } = setUp({ onError() {} })
-    const tried: number[] = []
-    for (const pauseMs of [0, 59_000, 1_000]) {
-      await env.advance(pauseMs)
+    ['a lost connection', LOST],
+    ['a refusal', UNKNOWN],
+  ])('is returned without its error after %s', async (_name, refusal) => {
+    const { deliver, finish, logged, node } = setUp({ onError() {} })
+    for (let failures = 1; failures <= 2; failures++) {
       await deliver(JOB)
       await finish(new Error('bad'))
-      if (node.of('queue_nack').length === tried.length)
-        await node.answer('queue_job_fail', refusal)
-      tried.push(node.of('queue_job_fail').length)
+      await node.answer('queue_job_fail', refusal)
       expect(node.last('queue_nack').kwargs).not.toHaveProperty('error')
       await node.answer('queue_nack', {})
     }
-    expect([tried, node.of('queue_nack').length, logged]).toEqual([expected, 3, []])
+    expect([node.of('queue_job_fail').length, node.of('queue_nack').length, logged]).toEqual([
+      2,
+      2,
+      [],
+    ])
   })
 
   it('logs a refused progress report, but not one that was lost', async () => {

@@ -127,7 +127,7 @@ describe('a consumer', () => {
     expect(asked).toEqual([long, 'queue_job_complete', long])
   })
 
-  it('acknowledges messages individually on a node of an older release', async () => {
+  it('acknowledges messages individually if their batch is refused', async () => {
     const asked = await consumed(['queue_receive', 'queue_ack'])
     expect(asked.filter((line) => line.startsWith('queue_ack')).sort()).toEqual(
       [1, 2, 3, 4].map((n) => `queue_ack "m${n}"`),
@@ -184,9 +184,9 @@ describe('a consumer', () => {
   it.each([
     ['a node that fails', new Error('the disk is full'), 2],
     [
-      'a node of an older release',
+      'a node without queues',
       new CommandNotFoundError({ code: 1001, message: 'Command not found' }),
-      1,
+      2,
     ],
   ])(
     'asks %s to extend the visibility timeout only as often as a retry can succeed',

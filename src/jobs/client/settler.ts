@@ -173,11 +173,10 @@ export class Settler<T> {
     for (const batch of byEncryptionKey(done)) void this.#completeAll(batch)
   }
 
-  /** Completes jobs in one request if possible, or else individually. Never rejects. */
+  /** Never rejects. */
   async #completeAll(done: readonly Completion[]): Promise<void> {
-    const isBatch = done.length > 1
-    if (!isBatch || !(await this.#completeTogether(done)))
-      await Promise.all(done.map((one) => this.#completeAlone(one, isBatch)))
+    if (done.length === 1) await this.#completeAlone(done[0] as Completion, false)
+    else await this.#completeTogether(done)
     for (const { work } of done) this.#end(work)
   }
 
@@ -186,8 +185,8 @@ export class Settler<T> {
     return this.#settle('queue_job_complete', { job_id, attempt, token, result }, isRepeated)
   }
 
-  /** Resolves with false if the jobs must be completed individually instead. */
-  async #completeTogether(done: readonly Completion[]): Promise<boolean> {
+  /** Completes jobs in one request if possible, or else individually. */
+  async #completeTogether(done: readonly Completion[]): Promise<void> {
     try {
       const messages = done.map(({ result, work }) =>
         withToken([work.messageId, work.attempt, result.text], work),
@@ -195,9 +194,9 @@ export class Settler<T> {
       const answer = await this.#calls.ask('queue_job_complete_many', { messages })
       for (const id of (answer as { readonly not_acknowledged: string[] }).not_acknowledged)
         this.#logDroppedResult(id)
-      return true
     } catch (error) {
-      return this.#reportIfQueueFailed(error)
+      if (hasQueueFailed(error)) return void this.#calls.report(error)
+      await Promise.all(done.map((one) => this.#completeAlone(one, isConnectionError(error))))
     }
   }
 
@@ -214,45 +213,24 @@ export class Settler<T> {
 
   /** Acknowledges messages in one request if possible, or else individually. Never rejects. */
   async #acknowledgeAll(done: readonly Work[]): Promise<void> {
-    if (!(await this.#acknowledgeTogether(done)))
-      await Promise.all(done.map((work) => this.#acknowledgeAgain(work)))
+    try {
+      const messages = done.map((work) => withToken([work.messageId, work.attempt], work))
+      const answer = await this.#calls.ask('queue_ack_many', { messages })
+      for (const id of (answer as { readonly not_acknowledged: string[] }).not_acknowledged)
+        this.#warnLate(id)
+    } catch (error) {
+      if (hasQueueFailed(error)) void this.#calls.report(error)
+      else
+        await Promise.all(done.map((one) => this.#acknowledgeAlone(one, isConnectionError(error))))
+    }
     for (const work of done) this.#end(work)
   }
 
-  #acknowledgeAgain({ attempt, messageId, token }: DeliveryClaim): Promise<void> {
-    return this.#settle('queue_ack', { message_id: messageId, attempt, token }, true)
-  }
-
-  /**
-   * Acknowledges messages in one request. Resolves with false if they must be acknowledged
-   * individually instead, which is harmless for any that were already acknowledged.
-   */
-  async #acknowledgeTogether(done: readonly Work[]): Promise<boolean> {
-    try {
-      const messages = done.map((work) => withToken([work.messageId, work.attempt], work))
-      const { not_acknowledged: late } = (await this.#calls.ask('queue_ack_many', {
-        messages,
-      })) as {
-        readonly not_acknowledged: readonly string[]
-      }
-      for (const messageId of late) this.#warnLate(messageId)
-      return true
-    } catch (error) {
-      return this.#reportIfQueueFailed(error)
-    }
-  }
-
-  /**
-   * Returns true if the queue tried and failed, for example because its disk is full. If asked
-   * again, it would only answer that it is no longer waiting for these messages.
-   */
-  #reportIfQueueFailed(error: unknown): boolean {
-    const hasFailed = error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed
-    if (hasFailed && !isConnectionError(error)) {
-      void this.#calls.report(error)
-      return true
-    }
-    return false
+  #acknowledgeAlone(
+    { attempt, messageId, token }: DeliveryClaim,
+    isRepeated: boolean,
+  ): Promise<void> {
+    return this.#settle('queue_ack', { message_id: messageId, attempt, token }, isRepeated)
   }
 
   /**
@@ -315,4 +293,16 @@ function byEncryptionKey(done: readonly Completion[]): Iterable<readonly Complet
 function withToken(entry: unknown[], { token }: DeliveryClaim): unknown[] {
   if (token !== undefined) entry.push(token)
   return entry
+}
+
+/**
+ * Whether the queue tried and failed, for example because its disk is full. If asked again, it
+ * would only answer that it is no longer waiting for these messages.
+ */
+function hasQueueFailed(error: unknown): boolean {
+  return (
+    error instanceof RpcError &&
+    error.rpcCode === RPC_CODES.executionFailed &&
+    !isConnectionError(error)
+  )
 }

@@ -9,6 +9,7 @@ import {
   isPostgresNeeded,
   type PostgresServer,
 } from '../../node/storage/postgres-server.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { startPair, stopAll } from '../queue/job-nodes.ts'
 import { startQueueNode } from '../queue/start-queue-node.ts'
 import { inPostgres, inSqlite } from '../workflows/generated/worlds.ts'
@@ -28,7 +29,10 @@ describe('output in SQLite', () => {
     await stopAll(nodes)
     rmSync(folder, { recursive: true })
   })
-  outputPromises(() => nodes)
+  describe('as in memory', () => {
+    sampleTests()
+    outputPromises(() => nodes)
+  })
 
   it('is exact through generated faults', () => checkStreams(inSqlite, 1), 180_000)
 })
@@ -51,7 +55,10 @@ describe.runIf(isPostgresNeeded)('output in PostgreSQL', () => {
     await stopAll(nodes)
     await server.dispose()
   })
-  outputPromises(() => nodes)
+  describe('as in memory', () => {
+    sampleTests()
+    outputPromises(() => nodes)
+  })
 
   /** The job writes each chunk only when its reader has the previous one. */
   async function converse(reader: Node, queue: string, count: number): Promise<string> {

@@ -5,6 +5,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import { createNode, defineContract, type OutputWriter } from '../../../src/index.ts'
 import { QUIET } from '../../node/web/web-world.ts'
+import { sampleOf } from '../../support/sampled.ts'
 
 const TOKENS = 1_000_000
 
@@ -35,11 +36,13 @@ async function runStep(work: (output: OutputWriter) => unknown, schema?: z.ZodTy
   return node.workflows.start('answer', null)
 }
 
-it.each([
-  ['as the first chunks', false, undefined],
-  ['after an awaited chunk', true, undefined],
-  ['with a schema', false, z.number()],
-])('a million tokens are all stored in order: %s', async (_, waits, schema) => {
+it.each(
+  sampleOf([
+    ['as the first chunks', false, undefined],
+    ['after an awaited chunk', true, undefined],
+    ['with a schema', false, z.number()],
+  ]),
+)('a million tokens are all stored in order: %s', async (_, waits, schema) => {
   const run = await runStep(async (output) => {
     if (waits) {
       await output.write(-1)
@@ -53,14 +56,16 @@ it.each([
   expect(next).toBe(TOKENS)
 })
 
-it.each([
-  ['beyond the limit of the output', undefined, 'has reached its limit'],
-  [
-    'that wait for an asynchronous schema',
-    z.string().refine(async () => true),
-    'wait for an asynchronous schema',
-  ],
-])('tokens %s fail their step, and do not pile up', async (_, schema, problem) => {
+it.each(
+  sampleOf([
+    ['beyond the limit of the output', undefined, 'has reached its limit'],
+    [
+      'that wait for an asynchronous schema',
+      z.string().refine(async () => true),
+      'wait for an asynchronous schema',
+    ],
+  ]),
+)('tokens %s fail their step, and do not pile up', async (_, schema, problem) => {
   let bytes = Number.NaN
   const run = await runStep((output) => {
     bytes = flood(output, () => 'a word'.repeat(9))

@@ -9,7 +9,7 @@ import { QueueMerging } from '../../../src/jobs/server/remote/merging/merging.ts
 import { StorageHistory } from '../../../src/jobs/server/remote/merging/storage-history.ts'
 
 const WAIT = { timeout: 60_000 }
-const SETTINGS = { host: '127.0.0.1', port: 0, defaults: '0.7', enableDefaultQueue: true } as const
+const SETTINGS = { host: '127.0.0.1', port: 0, enableDefaultQueue: true } as const
 const tags = { customer: 'c-17' }
 
 async function takeSnapshot(queues: readonly string[], prepare?: (node: Node) => Promise<void>) {
@@ -128,15 +128,4 @@ it('keeps a run until the clone of its job can be erased too', async () => {
     .toMatch(/queue gone\b.*set aside|set aside.*gone/)
   await clone.call('queue_merge', 'gone')
   expect(await erase()).toMatchObject({ runs: 1, jobs: 1 })
-})
-
-it('leaves an erasure incomplete that begins on a node with older defaults', async () => {
-  const { front, machine, setAside } = await takeSnapshot(['gone'])
-  const clone = await machine('clone')
-  await expect.poll(setAside, WAIT).toContain('clone,gone')
-  const settings = { ...SETTINGS, defaults: '0.6', peers: [front.url, clone.url] } as const
-  const older = await createNode(settings, { logSink() {} })
-  onTestFinished(() => older.stop())
-  await older.start()
-  await expect.poll(() => older.erase({ tags }).then(String, String), WAIT).toContain('set aside')
 })

@@ -7,7 +7,7 @@ import { createNode, type Node, type SettingsInput } from '../../../src/index.ts
 import { freePort } from '../../node/storage/postgres-server.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
 
-const SETTINGS = { host: '127.0.0.1', port: 0, defaults: '0.7', logLevel: 'WARNING' } as const
+const SETTINGS = { host: '127.0.0.1', port: 0, logLevel: 'WARNING' } as const
 
 it.each(['lower', 'higher'])(
   'sets aside the queues of a stale clone at a %s address',

@@ -45,7 +45,7 @@ describe('a declared queue', () => {
   )
 
   it('is created without storage if the only node with storage has set its name aside', async () => {
-    const common = { defaults: '0.7', enableDefaultQueue: true } as const
+    const common = { enableDefaultQueue: true } as const
     const persistenceConfig = { mode: 'sqlite', dataDir: machineFolder() } as const
     const plain = await start({ ...common, name: 'plain' })
     const stored = { ...common, name: 'stored', persistenceConfig, peers: [plain.url] }

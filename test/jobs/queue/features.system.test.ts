@@ -7,6 +7,7 @@ import {
   isPostgresNeeded,
   type PostgresServer,
 } from '../../node/storage/postgres-server.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { deliveryPromises } from './deliveries.ts'
 import { queueFeatures } from './features.ts'
 import { jobErrorPromises } from './job-errors.ts'
@@ -30,12 +31,15 @@ describe.runIf(isPostgresNeeded)('queues in PostgreSQL', () => {
     for (const node of nodes) await node.stop()
     await server.dispose()
   })
-  queueFeatures(() => nodes)
-  keyFeatures(() => nodes)
-  describe('jobs', () => jobPromises(() => nodes))
-  describe('errors of jobs', () => jobErrorPromises(() => nodes))
-  describe('retries of jobs', () => jobRetryPromises(() => nodes))
-  describe('deliveries', () => deliveryPromises(() => nodes))
+  describe('as in memory', () => {
+    sampleTests()
+    queueFeatures(() => nodes)
+    keyFeatures(() => nodes)
+    describe('jobs', () => jobPromises(() => nodes))
+    describe('errors of jobs', () => jobErrorPromises(() => nodes))
+    describe('retries of jobs', () => jobRetryPromises(() => nodes))
+    describe('deliveries', () => deliveryPromises(() => nodes))
+  })
   transactionFeatures(
     () => nodes,
     () => server.url,

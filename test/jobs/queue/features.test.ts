@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe } from 'vitest'
 import type { Node } from '../../../src/node/app/index.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { queueFeatures } from './features.ts'
 import { keyFeatures } from './key-features.ts'
 import { startQueueNode } from './start-queue-node.ts'
@@ -21,6 +22,7 @@ describe('queues in memory', () => {
 })
 
 describe('queues in SQLite', () => {
+  sampleTests()
   const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-features-'))
   let node: Node
   beforeAll(async () => {

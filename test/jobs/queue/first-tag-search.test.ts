@@ -1,4 +1,4 @@
-/** The first search by tags in SQLite also indexes the jobs that release 0.6.0 has stored. */
+/** The first search by tags in SQLite also indexes the jobs that were stored without that index. */
 import { DatabaseSync } from 'node:sqlite'
 import { expect, it } from 'vitest'
 import { JOB_TABLES, SqliteJobTables } from '../../../src/jobs/storage/sqlite/job-tables.ts'

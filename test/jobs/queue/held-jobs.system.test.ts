@@ -4,9 +4,11 @@ import {
   isPostgresNeeded,
   type PostgresServer,
 } from '../../node/storage/postgres-server.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { heldJobPromises } from './held-jobs.ts'
 
 describe.runIf(isPostgresNeeded)('a queue in PostgreSQL', { timeout: 300_000 }, () => {
+  sampleTests()
   let server: PostgresServer
   beforeAll(async () => {
     server = await createPostgresServer()

@@ -59,7 +59,7 @@ export function jobErrorPromises(nodes: () => readonly [Node, Node]): void {
     queue = `errors-${++queues}`
     await addQueue(second, queue)
     await first.queues?.isKnown(queue, 60_000)
-    client = await connect({ url: first.url, defaults: '0.6' })
+    client = await connect(first.url)
     await client.declareQueue(queue, { maxRetries: 1, retryBackoffSeconds: 0 })
   })
   afterEach(() => client.close())
@@ -137,7 +137,7 @@ export function jobErrorPromises(nodes: () => readonly [Node, Node]): void {
     await jobWithSteps(client, queue, 'run', [
       { name: 'recovered', state: 'waiting', error: first },
       { name: 'recovered', state: 'waiting', error: second },
-      { name: 'recovered', state: 'waiting', error: { name: 'Error', message: 'of 0.4.0' } },
+      { name: 'recovered', state: 'waiting', error: { name: 'Error', message: 'without a stack' } },
       { name: 'recovered', state: 'completed' },
       { name: 'caught', state: 'failed', error: first },
       { name: 'fine', state: 'completed' },

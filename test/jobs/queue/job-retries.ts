@@ -28,7 +28,7 @@ export function jobRetryPromises(nodes: () => readonly [Node, Node]): void {
     queue = `retries-${++queues}`
     await addQueue(second, queue)
     await first.queues?.isKnown(queue, 60_000)
-    client = await connect({ url: first.url, defaults: '0.6' })
+    client = await connect(first.url)
     await client.declareQueue(queue, { maxRetries: 1, retryBackoffSeconds: 0 })
   })
   afterEach(() => client.close())

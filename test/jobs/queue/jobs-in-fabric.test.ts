@@ -32,7 +32,7 @@ async function setUp(nodes: number, more: SettingsInput = {}, monitored = false)
 
 describe('a job in a fabric', () => {
   it('is found on every node when each node has a queue of the same name', async () => {
-    const { converge, node, queues, settle } = await setUp(2)
+    const { fabric, converge, node, queues, settle } = await setUp(2)
     for (const index of [0, 1]) await addQueue(fabric.node(index), 'local')
     await converge()
     for (const messageId of ['a', 'b']) await settle(node(1).submit('local', 1, { messageId }))

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect, connectCluster, type Node, type SettingsInput } from '../../../src/index.ts'
 import { addQueue } from '../../support/add-queue.ts'
+import { sampleTests } from '../../support/sampled.ts'
 import { deliveryPromises } from './deliveries.ts'
 import { jobErrorPromises } from './job-errors.ts'
 import { start, startPair, stopAll } from './job-nodes.ts'
@@ -53,6 +54,7 @@ describe('jobs in memory', () => {
 })
 
 describe('jobs in SQLite', () => {
+  sampleTests()
   const folder = mkdtempSync(join(tmpdir(), 'mpreg-jobs-'))
   const stored = (name: string): SettingsInput => ({
     persistenceConfig: { mode: 'sqlite', dataDir: join(folder, name), sqliteSynchronous: 'OFF' },

@@ -5,6 +5,7 @@
 import { describe, expect, it, vi } from 'vitest'
 import { type Job, NonRetryableError, type WorkflowRun } from '../../../src/index.ts'
 import type { MessageTransfer } from '../../../src/jobs/server/front/message-transfer.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { divided, QUEUE, type World } from './divided-queues.ts'
 
 /** Calls `around` in place of each request that brings suspended jobs to node 0. */
@@ -39,45 +40,48 @@ describe('a merge that is interrupted', () => {
   const cases = ['suspended', 'woken', 'held'].flatMap((kind) =>
     [1, 2].map((batches) => ({ kind, batches })),
   )
-  it.each(cases)('loses no signal of a $kind run after $batches requests', async (given) => {
-    const world = await divided(2)
-    const { fabric, merged } = world
-    const run = (index: number, id: string) => fabric.node(index).workflows.get('print', id)
-    // A held run waits for the slot of an earlier one, so a signal does not change its state.
-    const maxOpenPerKey = given.kind === 'held' ? 1 : ids.length
-    const worker = collectSignals(world, 1, maxOpenPerKey)
-    for (const id of ids)
-      await fabric.settle(fabric.node(1).workflows.start('print', LARGE, { id, fairKey: 'k' }))
-    await fabric.advance(5_000)
-    if (given.kind === 'woken') await fabric.settle(worker.stop())
+  it.each(sampleOf(cases))(
+    'loses no signal of a $kind run after $batches requests',
+    async (given) => {
+      const world = await divided(2)
+      const { fabric, merged } = world
+      const run = (index: number, id: string) => fabric.node(index).workflows.get('print', id)
+      // A held run waits for the slot of an earlier one, so a signal does not change its state.
+      const maxOpenPerKey = given.kind === 'held' ? 1 : ids.length
+      const worker = collectSignals(world, 1, maxOpenPerKey)
+      for (const id of ids)
+        await fabric.settle(fabric.node(1).workflows.start('print', LARGE, { id, fairKey: 'k' }))
+      await fabric.advance(5_000)
+      if (given.kind === 'woken') await fabric.settle(worker.stop())
 
-    let arrivals = 0
-    onSuspendedJobs(world, async (arrive) => {
-      await arrive()
-      if (++arrivals !== given.batches) return
-      // On its own, node 0 would give a slot to its copy of a held run, and so change it.
-      if (given.kind === 'held') fabric.crash(0)
-      else fabric.partition([0], [1])
-    })
-    fabric.heal()
-    expect(await fabric.until(() => arrivals === given.batches, 4_000_000)).toBe(true)
-    await fabric.advance(300_000)
-    for (const id of ids)
-      expect(await fabric.settle(run(1, id).signal('next 0', 'apart'))).toBe(true)
-    await fabric.advance(5_000)
+      let arrivals = 0
+      onSuspendedJobs(world, async (arrive) => {
+        await arrive()
+        if (++arrivals !== given.batches) return
+        // On its own, node 0 would give a slot to its copy of a held run, and so change it.
+        if (given.kind === 'held') fabric.crash(0)
+        else fabric.partition([0], [1])
+      })
+      fabric.heal()
+      expect(await fabric.until(() => arrivals === given.batches, 4_000_000)).toBe(true)
+      await fabric.advance(300_000)
+      for (const id of ids)
+        expect(await fabric.settle(run(1, id).signal('next 0', 'apart'))).toBe(true)
+      await fabric.advance(5_000)
 
-    if (given.kind === 'held') await fabric.start(0)
-    else fabric.heal()
-    await merged(1)
-    if (given.kind === 'woken') collectSignals(world, 1, maxOpenPerKey)
-    for (const id of ids) {
-      await fabric.settle(run(0, id).signal('next 1', 'end'))
-      expect(await fabric.settle(run(0, id).result({ timeoutMs: 60_000 }))).toEqual([
-        'apart',
-        'end',
-      ])
-    }
-  })
+      if (given.kind === 'held') await fabric.start(0)
+      else fabric.heal()
+      await merged(1)
+      if (given.kind === 'woken') collectSignals(world, 1, maxOpenPerKey)
+      for (const id of ids) {
+        await fabric.settle(run(0, id).signal('next 1', 'end'))
+        expect(await fabric.settle(run(0, id).result({ timeoutMs: 60_000 }))).toEqual([
+          'apart',
+          'end',
+        ])
+      }
+    },
+  )
 
   it.each([
     { kind: 'suspended', isHeld: false },
@@ -209,62 +213,65 @@ describe('the merge of a queue', () => {
   })
 })
 
-describe.each([0, 1])('a run that is open in both queues, asked through node %i', (index) => {
-  /** It is suspended in the older queue, and still runs its first step in the newer one. */
-  async function setUp() {
-    const world = await divided(2)
-    const { fabric } = world
-    const step = Promise.withResolvers<void>()
-    for (const at of [0, 1]) {
-      const print = async (run: WorkflowRun) => {
-        try {
-          await run.step('print', () => (at === 1 ? step.promise : null))
-          return await run.waitFor('done')
-        } finally {
-          if (run.isCancelled) await run.sleep('cool down', 600_000)
+describe.each(sampleOf([0, 1]))(
+  'a run that is open in both queues, asked through node %i',
+  (index) => {
+    /** It is suspended in the older queue, and still runs its first step in the newer one. */
+    async function setUp() {
+      const world = await divided(2)
+      const { fabric } = world
+      const step = Promise.withResolvers<void>()
+      for (const at of [0, 1]) {
+        const print = async (run: WorkflowRun) => {
+          try {
+            await run.step('print', () => (at === 1 ? step.promise : null))
+            return await run.waitFor('done')
+          } finally {
+            if (run.isCancelled) await run.sleep('cool down', 600_000)
+          }
         }
+        fabric.node(at).workflow('print', print, { onError() {} })
+        await fabric.settle(fabric.node(at).workflows.start('print', null, { id: 'x' }))
       }
-      fabric.node(at).workflow('print', print, { onError() {} })
-      await fabric.settle(fabric.node(at).workflows.start('print', null, { id: 'x' }))
+      await fabric.advance(5_000)
+      fabric.heal()
+      await world.leaves(1)
+      await fabric.advance(2_000)
+      expect(await world.stateAt(index)).toBe('running')
+      return { ...world, run: fabric.node(index).workflows.get('print', 'x'), step }
     }
-    await fabric.advance(5_000)
-    fabric.heal()
-    await world.leaves(1)
-    await fabric.advance(2_000)
-    expect(await world.stateAt(index)).toBe('running')
-    return { ...world, run: fabric.node(index).workflows.get('print', 'x'), step }
-  }
 
-  it.each(['succeeds', 'fails'])('keeps a signal if the running step %s', async (ending) => {
-    const { fabric, merged, queue, run, step } = await setUp()
-    expect(await fabric.settle(run.signal('done', 'meanwhile'))).toBe(true)
-    await fabric.advance(1_000)
-    if (ending === 'succeeds') step.resolve()
-    else step.reject(new NonRetryableError('no paper'))
-    await merged(1)
-    const history = await fabric.settle(Promise.resolve(queue(0)?.jobs.steps.history('x', 0, 0)))
-    expect(history?.signals.map((text) => JSON.parse(text).value)).toEqual(['meanwhile'])
-  })
+    it.each(['succeeds', 'fails'])('keeps a signal if the running step %s', async (ending) => {
+      const { fabric, merged, queue, run, step } = await setUp()
+      expect(await fabric.settle(run.signal('done', 'meanwhile'))).toBe(true)
+      await fabric.advance(1_000)
+      if (ending === 'succeeds') step.resolve()
+      else step.reject(new NonRetryableError('no paper'))
+      await merged(1)
+      const history = await fabric.settle(Promise.resolve(queue(0)?.jobs.steps.history('x', 0, 0)))
+      expect(history?.signals.map((text) => JSON.parse(text).value)).toEqual(['meanwhile'])
+    })
 
-  it('does not warn of a signal without an id, which both copies have got', async () => {
-    const { fabric, logged, merged, step } = await setUp()
-    await fabric.call(index, 'queue_job_signal', QUEUE, 'x', 'other', 1)
-    await fabric.advance(200_000)
-    step.resolve()
-    await merged(1)
-    expect(logged.filter((line) => line.includes('discarded with its signals'))).toEqual([])
-  })
+    it('does not warn of a signal without an id, which both copies have got', async () => {
+      const { fabric, logged, merged, step } = await setUp()
+      await fabric.call(index, 'queue_job_signal', QUEUE, 'x', 'other', 1)
+      await fabric.advance(200_000)
+      step.resolve()
+      await merged(1)
+      expect(logged.filter((line) => line.includes('discarded with its signals'))).toEqual([])
+    })
 
-  it('stays cancelled if the cleanup of the running copy is suspended', async () => {
-    const { fabric, merged, run, stateAt } = await setUp()
-    expect(await fabric.settle(run.cancel())).toBe(true)
-    await merged(1)
-    await fabric.advance(700_000)
-    expect(await stateAt(0)).toBe('cancelled')
-  })
-})
+    it('stays cancelled if the cleanup of the running copy is suspended', async () => {
+      const { fabric, merged, run, stateAt } = await setUp()
+      expect(await fabric.settle(run.cancel())).toBe(true)
+      await merged(1)
+      await fabric.advance(700_000)
+      expect(await stateAt(0)).toBe('cancelled')
+    })
+  },
+)
 
-it.each([0, 1, 2])(
+it.each(sampleOf([0, 1, 2]))(
   'a signal through node %i reaches a run that is open in three queues',
   async (index) => {
     const { fabric, leaves, logged, merged, stateAt } = await divided(3)

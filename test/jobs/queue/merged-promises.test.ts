@@ -8,7 +8,7 @@ async function setUp() {
     nodes: 2,
     seed: 1,
     start: false,
-    settings: { defaults: '0.8', enableDefaultQueue: true },
+    settings: { enableDefaultQueue: true },
     encryption: { current: 'a', keys: { a: Buffer.alloc(32, 1).toString('base64') } },
   })
   onTestFinished(() => fabric.close())

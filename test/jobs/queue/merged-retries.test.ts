@@ -4,6 +4,7 @@
  */
 import { describe, expect, it, vi } from 'vitest'
 import type { MessageTransfer } from '../../../src/jobs/server/front/message-transfer.ts'
+import { sampleOf } from '../../support/sampled.ts'
 import { divided, QUEUE, type World } from './divided-queues.ts'
 
 /** The job `slow` keeps the merge of node 1's queue from ending, and `x` ends during that merge. */
@@ -36,13 +37,16 @@ async function setUp(
 }
 
 describe.each(['cancelled', 'failed'] as const)('a %s job of a queue that is merged', (ending) => {
-  it.each([0, 1])('can be retried and cancelled through node %i meanwhile', async (index) => {
-    const { afterMerge, fabric, job, stateAt } = await setUp(ending)
-    expect(await fabric.settle(job(index).retry())).toBe(true)
-    expect([await stateAt(0), await stateAt(1)]).toEqual(['waiting', 'waiting'])
-    expect(await fabric.settle(job(index).cancel())).toBe(true)
-    expect(await afterMerge()).toEqual(['cancelled', 0])
-  })
+  it.each(sampleOf([0, 1]))(
+    'can be retried and cancelled through node %i meanwhile',
+    async (index) => {
+      const { afterMerge, fabric, job, stateAt } = await setUp(ending)
+      expect(await fabric.settle(job(index).retry())).toBe(true)
+      expect([await stateAt(0), await stateAt(1)]).toEqual(['waiting', 'waiting'])
+      expect(await fabric.settle(job(index).cancel())).toBe(true)
+      expect(await afterMerge()).toEqual(['cancelled', 0])
+    },
+  )
 
   it('is not reported from the leaving queue while the node that has retried it is down', async () => {
     const { fabric, job, stateAt } = await setUp(ending)
@@ -64,17 +68,20 @@ describe.each(['cancelled', 'failed'] as const)('a %s job of a queue that is mer
     expect(await afterMerge()).toEqual(['waiting', 0])
   })
 
-  it.each([0, 1])('is waiting on both nodes after node %i has retried it alone', async (index) => {
-    const { afterMerge, fabric, job, leaves, stateAt } = await setUp(ending)
-    fabric.partition([0], [1])
-    await fabric.advance(300_000)
-    expect(await fabric.settle(job(index).retry())).toBe(true)
-    fabric.heal()
-    await leaves(1)
-    await fabric.advance(5_000)
-    expect([await stateAt(0), await stateAt(1)]).toEqual(['waiting', 'waiting'])
-    expect(await afterMerge()).toEqual(['waiting', 0])
-  })
+  it.each(sampleOf([0, 1]))(
+    'is waiting on both nodes after node %i has retried it alone',
+    async (index) => {
+      const { afterMerge, fabric, job, leaves, stateAt } = await setUp(ending)
+      fabric.partition([0], [1])
+      await fabric.advance(300_000)
+      expect(await fabric.settle(job(index).retry())).toBe(true)
+      fabric.heal()
+      await leaves(1)
+      await fabric.advance(5_000)
+      expect([await stateAt(0), await stateAt(1)]).toEqual(['waiting', 'waiting'])
+      expect(await afterMerge()).toEqual(['waiting', 0])
+    },
+  )
 
   it('keeps its new run if the leaving node returns and sends the old outcome again', async () => {
     const { afterMerge, copyAt, fabric } = await setUp(ending)
@@ -108,7 +115,7 @@ it('a job that is redriven during a merge is waiting, whichever node is asked', 
 })
 
 describe('a retried job', () => {
-  it('is waiting if the leaving node describes no copies, like one of release 0.5.0', async () => {
+  it('is waiting if the leaving node describes no copies', async () => {
     const { fabric, job, queue, stateAt } = await setUp('failed')
     vi.spyOn(queue(1)?.moves as MessageTransfer, 'copiesOf').mockResolvedValue([])
     expect(await fabric.settle(job(0).retry())).toBe(true)
@@ -147,7 +154,7 @@ describe('a retried job', () => {
   })
 
   // The seed decides whether the two copies are cancelled in the same millisecond.
-  it.each([1, 4, 6])(
+  it.each(sampleOf([1, 4, 6]))(
     'keeps its id if a handler of the cancelled copy still runs in the other queue (seed %i)',
     async (seed) => {
       let copy: PromiseWithResolvers<void> | undefined

@@ -4,6 +4,8 @@ import { describe, expect, it } from 'vitest'
 import { RawJson } from '../../../src/core/wire/index.ts'
 import type { Client, SubmitOptions } from '../../../src/index.ts'
 import { measuredFabric } from '../../support/measured-fabric.ts'
+import { sampled } from '../../support/sampled.ts'
+import { FIRST_SEED } from '../../support/sweeps.ts'
 
 type Program = Pick<Client, 'consume' | 'submit' | 'workflow' | 'workflows'>
 
@@ -73,7 +75,7 @@ describe("a node's own jobs", () => {
     const property = fc.property(turns, async (given) => {
       expect(await observe(given, 'node')).toEqual(await observe(given, 'client'))
     })
-    await fc.assert(property, { numRuns: 40, seed: 1 })
+    await fc.assert(property, { numRuns: sampled(40), seed: FIRST_SEED + 1 })
   }, 120_000)
 
   it('share no object with the queue', async () => {

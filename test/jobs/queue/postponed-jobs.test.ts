@@ -9,7 +9,7 @@ async function attemptsOf(
   forMs: number,
   delaySeconds = 0,
 ): Promise<number[]> {
-  const fabric = await createTestFabric({ nodes: 1, seed: 1, settings: { defaults: '0.6' } })
+  const fabric = await createTestFabric({ nodes: 1, seed: 1 })
   onTestFinished(() => fabric.close())
   const node = fabric.node(0)
   await fabric.settle(node.declareQueue('q', { maxRetries: 1 }))

@@ -1,17 +1,16 @@
-/** With `defaults: '0.7'`, a second queue of one name waits for an operator. In virtual time. */
+/** A second queue of one name waits for an operator. In virtual time. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createTestFabric } from '../../../src/testing.ts'
 
 const NAME = 'bills'
 
-async function setUp({ isStored = true, monitored = false, older = -1 } = {}) {
+async function setUp({ isStored = true, monitored = false } = {}) {
   const fabric = await createTestFabric({
     nodes: 3,
     seed: 1,
     disks: isStored,
     monitored,
-    settings: (index) => ({
-      defaults: index === older ? '0.6' : '0.7',
+    settings: () => ({
       enableDefaultQueue: true,
       ...(isStored && { persistenceConfig: { mode: 'memory' } }),
     }),
@@ -180,20 +179,6 @@ describe('a queue that returns after it was replaced', () => {
 
   it('has jobs that stay unknown', async () => {
     expect(await (await returned()).states(2, 'old')).toEqual(['unknown'])
-  })
-
-  it.for([0, 1])('is merged at once if node %i has older defaults', async (older) => {
-    const { holders, waiting } = await returned({ older })
-    expect(holders()).toEqual([0])
-    expect(await waiting(2)).toEqual(['old', 'new'])
-  })
-
-  it('is also hidden from a third node with older defaults, which can merge it', async () => {
-    const { call, fabric, waiting } = await returned({ older: 2 })
-    expect(await waiting(2)).toEqual(['new'])
-    await call(2, 'merge')
-    await fabric.advance(5_000)
-    expect(await waiting(2)).toEqual(['new', 'old'])
   })
 })
 

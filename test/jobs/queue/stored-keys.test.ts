@@ -13,6 +13,7 @@ import {
 } from '../../../src/jobs/wire/index.ts'
 import { openInThread } from '../../node/storage/in-thread.ts'
 import { createQueue } from '../../support/queues.ts'
+import { sampleOf } from '../../support/sampled.ts'
 
 /** More than twice the number of blocked messages that stay in memory. */
 const MANY = 2_600
@@ -192,46 +193,49 @@ describe('a long backlog of one order key', () => {
     expect(await queue.jobs.reports(['old'])).toMatchObject([{ state: 'removed' }])
   })
 
-  it.each([1, 2, 3])('lets the first free message go next, from seed %i', async (seed) => {
-    const { env, fill, queue, send, size, take } = start(
-      undefined,
-      { queue_type: 'priority' },
-      seed,
-    )
-    const int = (max: number) => env.random.int(max)
-    type Sent = { id: string; key: string; rank: number; replaces: string | undefined }
-    let waiting: Sent[] = []
-    const running: Sent[] = []
-    // These messages use up the memory for blocked ones, so that all further ones are parked.
-    await fill()
-    await take()
-    const add = (id: string) => {
-      const [key, rank] = [`k${int(5)}`, int(4) === 0 ? 1 : 0]
-      const replaces = int(4) === 0 ? `${key}-${int(9)}` : undefined
-      waiting = waiting.filter((one) => replaces === undefined || one.replaces !== replaces)
-      waiting.push({ id, key, rank, replaces })
-      const options = { ...JOB, order_key: key, priority: rank }
-      return send(id, replaces === undefined ? options : { ...options, replace_key: replaces })
-    }
-    for (let step = 0; step < 1_000 || waiting.length > 0; step++) {
-      const choice = step < 1_000 ? int(10) : int(6)
-      if (choice < 4) {
-        const free = waiting.filter(({ key }) => !running.some((one) => one.key === key))
-        const next = free.find(({ rank }) => rank === 1) ?? free[0]
-        expect(await take()).toBe(next?.id)
-        if (next !== undefined) running.push(...waiting.splice(waiting.indexOf(next), 1))
-      } else if (choice < 6) {
-        const [done] = running.splice(int(5), 1)
-        if (done !== undefined) await queue.durably.acknowledge(done.id, 'w')
-      } else if (choice < 7) {
-        const [gone] = waiting.splice(int(waiting.length + 1), 1)
-        if (gone !== undefined) await queue.jobs.cancel(gone.id, 'no longer needed')
-      } else await Promise.all([add(`a${step}`), add(`b${step}`)])
-      if (int(10) > 0) continue
-      await env.advance(0)
-      expect(size()).toBe(MANY - 1 + waiting.length)
-    }
-  })
+  it.each(sampleOf([1, 2, 3]))(
+    'lets the first free message go next, from seed %i',
+    async (seed) => {
+      const { env, fill, queue, send, size, take } = start(
+        undefined,
+        { queue_type: 'priority' },
+        seed,
+      )
+      const int = (max: number) => env.random.int(max)
+      type Sent = { id: string; key: string; rank: number; replaces: string | undefined }
+      let waiting: Sent[] = []
+      const running: Sent[] = []
+      // These messages use up the memory for blocked ones, so that all further ones are parked.
+      await fill()
+      await take()
+      const add = (id: string) => {
+        const [key, rank] = [`k${int(5)}`, int(4) === 0 ? 1 : 0]
+        const replaces = int(4) === 0 ? `${key}-${int(9)}` : undefined
+        waiting = waiting.filter((one) => replaces === undefined || one.replaces !== replaces)
+        waiting.push({ id, key, rank, replaces })
+        const options = { ...JOB, order_key: key, priority: rank }
+        return send(id, replaces === undefined ? options : { ...options, replace_key: replaces })
+      }
+      for (let step = 0; step < 1_000 || waiting.length > 0; step++) {
+        const choice = step < 1_000 ? int(10) : int(6)
+        if (choice < 4) {
+          const free = waiting.filter(({ key }) => !running.some((one) => one.key === key))
+          const next = free.find(({ rank }) => rank === 1) ?? free[0]
+          expect(await take()).toBe(next?.id)
+          if (next !== undefined) running.push(...waiting.splice(waiting.indexOf(next), 1))
+        } else if (choice < 6) {
+          const [done] = running.splice(int(5), 1)
+          if (done !== undefined) await queue.durably.acknowledge(done.id, 'w')
+        } else if (choice < 7) {
+          const [gone] = waiting.splice(int(waiting.length + 1), 1)
+          if (gone !== undefined) await queue.jobs.cancel(gone.id, 'no longer needed')
+        } else await Promise.all([add(`a${step}`), add(`b${step}`)])
+        if (int(10) > 0) continue
+        await env.advance(0)
+        expect(size()).toBe(MANY - 1 + waiting.length)
+      }
+    },
+  )
 })
 
 describe('a node that restarts with a long backlog of one order key', () => {

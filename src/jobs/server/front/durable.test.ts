@@ -6,6 +6,7 @@ import {
   type Queue,
   type Queues,
 } from '../../../../test/support/queues.ts'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv, macroTurn, type VirtualEnv } from '../../../core/base/index.ts'
 import { TopicExchange } from '../../../core/pubsub/index.ts'
 import { StorageError } from '../../../core/storage/index.ts'
@@ -640,7 +641,7 @@ describe('a durable queue', () => {
         expect(await run(steps, openMemoryStorage())).toEqual(inMemory)
         expect(await run(steps, crowded(openMemoryStorage()))).toEqual(inMemory)
       }),
-      { numRuns: 100 },
+      { numRuns: sampled(100) },
     )
   })
 })

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { comesBefore, MessageHeap } from './message-heap.ts'
 
 type Message = { rank: number; hasReturned: boolean; order: number; isGone: boolean }
@@ -34,6 +35,6 @@ it('gives out messages in the order of a sorted list', async () => {
       }
       expect(new Set(heap.takeAll())).toEqual(new Set(sorted))
     }),
-    { numRuns: 40 },
+    { numRuns: sampled(40) },
   )
 })

@@ -2,6 +2,7 @@ import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { anyText } from '../../../../test/support/any-text.ts'
 import { createQueue } from '../../../../test/support/queues.ts'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { encodeJson, RawJson } from '../../../core/wire/index.ts'
 import { QUEUES_PRESETS, queueConfig } from './config.ts'
@@ -125,7 +126,7 @@ describe('a message', () => {
           expect(letterBytes(letter)).toBeGreaterThanOrEqual(Buffer.byteLength(encodeJson(letter)))
         },
       ),
-      { numRuns: 30 },
+      { numRuns: sampled(30) },
     )
   })
 })

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createQueue } from '../../../../test/support/queues.ts'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { RawJson } from '../../../core/wire/index.ts'
 import type { QueueConfig } from '../../wire/index.ts'
@@ -144,7 +145,7 @@ describe('messages that come back', () => {
           }
         },
       ),
-      { numRuns: 200 },
+      { numRuns: sampled(200) },
     )
   })
 })
@@ -245,7 +246,7 @@ describe('messages of one key', () => {
         )
         expect((await queue.receive({ subscriberId: 'w', max: 100 })).length).toBe(waiting.length)
       }),
-      { numRuns: 200 },
+      { numRuns: sampled(200) },
     )
   })
 })

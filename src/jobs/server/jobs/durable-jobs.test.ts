@@ -145,7 +145,7 @@ describe('jobs of a durable queue', () => {
     }
   })
 
-  it('are taken over from the keys in which release 0.3.0 stored them', async () => {
+  it('are taken over from the keys of a file from before the table of jobs', async () => {
     const { data, env } = start()
     const sinceMs = env.clock.wall() * 1000 + 0.5
     const { keys } = openMemoryStorage(data).now

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { endOfLane, inTurns, WAITERS_READ } from './turns.ts'
 
 it('two pages at a time give the order of a round robin over the whole line', async () => {
@@ -24,6 +25,6 @@ it('two pages at a time give the order of a round robin over the whole line', as
         cursor = endOfLane(served.at(-1) as string)
       }
     }),
-    { numRuns: 40 },
+    { numRuns: sampled(40) },
   )
 })

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { queueRefusal } from '../../../core/wire/index.ts'
 import { sendResult } from '../front/send-result.ts'
@@ -236,7 +237,7 @@ describe('a step such as 0/15', () => {
     )
   })
 
-  it('is stored in a form that earlier releases read', () => {
+  it('is stored in a form that croner reads', () => {
     const schedules = house().start()
     const { cron } = schedules.add('jobs', { ...nightly, cron: '0/15 1/2,4 * JAN/3 *' })
     expect(cron).toBe('*/15 1-23/2,4 * JAN-12/3 *')
@@ -300,7 +301,7 @@ describe('the ticks of a schedule', () => {
         await env.advance(30_500)
         expect(sentMs).toEqual(Array.from({ length: 30 }, (_, n) => firstMs + n * 1000))
       }),
-      { numRuns: 20 },
+      { numRuns: sampled(20) },
     )
   })
 

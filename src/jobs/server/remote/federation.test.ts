@@ -237,7 +237,7 @@ describe('what comes in about queues', () => {
   it('goes on to the node of this cluster that waits for it: by the id, or else to all that are linked', () => {
     const { federation, hear, linked, sent } = setUp()
     hear(FAR, ackOf(`t@${NEAR}`))
-    hear(FAR, ackOf('made by an older node'))
+    hear(FAR, ackOf('made by a Python node'))
     hear(FAR, { ...request, subscription_id: `s@${NEAR}`, ack_token: null })
     expect(sent.map(({ to, message }) => [to, message.headers.metadata.text])).toEqual(
       Array.from({ length: 3 }, () => [NEAR, `{"target_node":"${NEAR}"}`]),

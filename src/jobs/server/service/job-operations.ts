@@ -232,7 +232,7 @@ function forkOperation(access: QueueAccess, jobs: NodeJobs, { meters }: JobServi
         headers: (input.headers ?? undefined) as ForkOrder['headers'],
         isDryRun: input.dry_run,
       })
-      if (answer.is_new && !replace) meters?.runs.started(name, answer.job_id, originOf(call))
+      if (answer.is_new && !input.replace) meters?.runs.started(name, answer.job_id, originOf(call))
       return answer
     })
   })

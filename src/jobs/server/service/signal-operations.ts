@@ -114,8 +114,8 @@ function signalOperation(access: QueueAccess, jobs: NodeJobs, env: Env): Operati
         const store = (one: NewJobSignal & { readonly beganMs?: number }) =>
           queue.jobs.signals.add(
             id,
-            starting ? startingSignal(one, value) : one,
-            keeping ? 'senderForRetry' : 'sender',
+            input.is_starting ? startingSignal(one, value) : one,
+            input.keep_for_retry ? 'senderForRetry' : 'sender',
             originOf(call)?.caller,
           )
         const adding = fence

@@ -2,6 +2,7 @@ import { getEventListeners } from 'node:events'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createQueue, type Queue } from '../../../../../test/support/queues.ts'
+import { sampled } from '../../../../../test/support/sampled.ts'
 import {
   createVirtualEnv,
   type LogScope,
@@ -927,7 +928,7 @@ describe('a stored message', () => {
           expect(now.current_in_flight_count).toBeLessThanOrEqual(config.max_in_flight)
         }
       }),
-      { numRuns: 300 },
+      { numRuns: sampled(300) },
     )
   })
 })

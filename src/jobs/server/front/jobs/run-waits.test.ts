@@ -1,10 +1,11 @@
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { sampled } from '../../../../../test/support/sampled.ts'
 import { causeOf, storedWaitOf } from './run-waits.ts'
 
 const KINDS = ['signal', 'request', 'job', 'retry', 'timer', 'limit', 'queue', 'code']
 
-it('reads the same cause from the words of release 0.7.0 as from a stored kind', async () => {
+it('reads the same cause from the stored words as from a stored kind', async () => {
   const name = fc.stringMatching(/^(?:workflow\.)?[a-z][a-z0-9 .'-]{0,20}$/)
   const wait = fc.record({
     kind: fc.constantFrom(...KINDS),
@@ -20,7 +21,7 @@ it('reads the same cause from the words of release 0.7.0 as from a stored kind',
       expect(kind).toBe(given.kind)
       expect(causeOf({ reason })).toEqual({ reason, kind, names })
     }),
-    { numRuns: 500 },
+    { numRuns: sampled(500) },
   )
 })
 
