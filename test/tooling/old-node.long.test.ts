@@ -20,14 +20,15 @@ const manifest = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8'
   peerDependenciesMeta?: Record<string, unknown>
 }
 const OLDEST = String(minVersion(manifest.engines.node))
-const TOO_OLD = ['18', '20', '22.17.1']
+const TOO_OLD = ['18', '22', '24', '25']
 const ENTRIES = Object.keys(manifest.exports)
   .filter((entry) => !entry.endsWith('.json') && entry !== './register')
   .map((entry) => path.posix.join('mpreg', entry))
 /** These are meant for browsers, and so do not check the version of Node.js. */
 const BROWSER_ENTRIES = ['mpreg/lite', 'mpreg/ai/client', 'mpreg/react']
 const COMMAND = path.join('node_modules', 'mpreg', 'bin', 'mpreg')
-const SENTENCE = /^mpreg: needs Node\.js 22\.18 [^\n]*npm install node@24[^\n]*\n$/
+const SENTENCE =
+  /^mpreg: needs Node\.js 26 or later, but this is v[\d.]+: install it from nodejs\.org\n$/
 /** Matches the compiler errors for an unknown module, export, member, option or argument. */
 const UNKNOWN_NAME = /error TS(?:2304|2305|2307|2339|2353|2550|2551|2554|2694|2724|2769):/
 
@@ -103,11 +104,7 @@ describe(`the package on Node.js ${OLDEST}`, () => {
 
     expect(stdout).toContain(path.join(types, 'node', 'sqlite.d.ts'))
     expect(stdout).not.toContain(path.join(root, 'node_modules', '@types', 'node'))
-    const unknown = stdout.split('\n').filter((line) => UNKNOWN_NAME.test(line))
-    // The release has the first method, but its types do not declare it. The second one is called
-    // only where it exists.
-    const isAllowed = (line: string) => /'setReturnArrays'|probe.*'threadCpuUsage'/.test(line)
-    expect(unknown.filter((line) => !isAllowed(line))).toEqual([])
+    expect(stdout.split('\n').filter((line) => UNKNOWN_NAME.test(line))).toEqual([])
   })
 
   it('supports import and require for each entry point', async () => {
@@ -234,8 +231,12 @@ describe.for(TOO_OLD)('the package on Node.js %s', (version) => {
     })
   })
 
-  it('does not affect a checkout, which brings its own Node.js', async () => {
-    const { stdout } = await nodeOn(version, path.join(root, 'bin', 'mpreg'), '--version')
-    expect(stdout).toMatch(/^mpreg, version /)
+  it('stops the command of a checkout with the same error', async () => {
+    await expect(
+      nodeOn(version, path.join(root, 'bin', 'mpreg'), '--version'),
+    ).rejects.toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(SENTENCE),
+    })
   })
 })

@@ -18,9 +18,9 @@ import { startProvider } from '../integrations/ai/mock-provider.ts'
 import { visit } from '../observe/dashboard/visitor.ts'
 import { skipBrowser, startChromium } from '../support/chromium.ts'
 import { PAGES, samplesOf } from '../support/guide-samples.ts'
-import { isWholeRun } from '../support/sampled.ts'
 import { connectAgent } from '../support/mcp-client.ts'
 import { startProgram } from '../support/run-mpreg.ts'
+import { isWholeRun } from '../support/sampled.ts'
 import { commonJsProject } from './commonjs-types.ts'
 import { describeFirstJob } from './first-job.ts'
 import { type PackedProject, packCheckout } from './packed.ts'
@@ -69,7 +69,9 @@ process.getBuiltinModule('node:module').registerHooks({
 const REFUSED = {
   code: 1,
   stdout: '',
-  stderr: expect.stringMatching(/^mpreg: needs Node.js 22.18 .*npm install node@24.*\n$/),
+  stderr: expect.stringMatching(
+    /^mpreg: needs Node.js 26 or later, but this is v.*: install it from nodejs.org\n$/,
+  ),
 }
 
 /** A real old Node.js, if this machine has one. */

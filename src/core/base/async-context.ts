@@ -21,8 +21,11 @@ interface NodeProcess {
 
 const { process } = globalThis as { process?: NodeProcess }
 const hooks = process?.getBuiltinModule?.('async_hooks')
-/** Node.js 24 keeps all stores in one member of a resource. Earlier versions have one for each. */
-const STORE_KEY = /^(?:context_frame|kResourceStore)$/
+/**
+ * The private member in which a resource of Node.js keeps all stores. It has the second name under
+ * `--no-async-context-frame`. async-context.test.ts fails if either name changes.
+ */
+const STORE_KEY = /^(?:context_frame|kAsyncLocalStorageContext)$/
 const EMPTY = /* @__PURE__ */ emptyContext()
 const kept = new Set<Storage>()
 

@@ -67,7 +67,7 @@ const TIME_LIMITS = {
   /** The timeout for receiving a complete request. */
   requestTimeout: 10_000,
   /**
-   * The timeout for receiving the headers, so that silent connections do not occupy slots that
+   * The timeout for receiving the headers, so that unfinished requests do not occupy slots that
    * others need.
    */
   headersTimeout: 4_000,
@@ -132,7 +132,7 @@ export class WebServer {
     this.#init.background?.addServer(server)
     server.setTimeout(IDLE_TIMEOUT_MS)
     server.maxConnections = CONNECTIONS_MAX
-    // At the connection limit, close idle keep-alive connections to make room.
+    // At the connection limit, close idle and silent connections to make room.
     server.on('drop', () => server.closeIdleConnections())
     server.on('request', (request, response) => {
       this.#latestRequests.set(request.socket, request)

@@ -154,12 +154,21 @@ export function failureCode(error: unknown): string {
 function undiciBegan({ request }: { readonly request: UndiciRequest }): void {
   const { method, origin, path, upgrade } = request
   if (upgrade || method === 'CONNECT') return
-  const host = /\/\/(?:[^/]*@)?([^/?#]+)/.exec(String(origin))?.[1]
-  if (host === undefined || isOwnRequest(host, path)) return
-  begin(request, host, () => (running.get(request)?.socket ? undefined : waitOfHost(host)))
+  const dialled = /\/\/(?:[^/]*@)?([^/?#]+)/.exec(String(origin))?.[1]
+  if (dialled === undefined) return
+  const target = targetOf(dialled, path)
+  if (isOwnRequest(target.host, target.path)) return
+  const waitsFor = () => (running.get(request)?.socket ? undefined : waitOfHost(dialled))
+  begin(request, target.host, waitsFor)
   const known = running.get(request)
   if (known?.step === undefined || known.scope === undefined) return
   unsent.set(known.scope, (unsent.get(known.scope) ?? new Set<RunningRequest>()).add(known))
+}
+
+/** A request that a proxy is to forward has a whole URL as its path (RFC 9112, section 3.2.2). */
+function targetOf(host: string, path: string): { readonly host: string; readonly path: string } {
+  const url = path.startsWith('http') ? URL.parse(path) : null
+  return url?.host ? { host: url.host, path: url.pathname } : { host, path }
 }
 
 function undiciSent(message: { readonly request: object; readonly socket: Socket }): void {
@@ -212,8 +221,9 @@ function httpBegan({ request }: { readonly request: ClientRequest }): void {
   // Until it has a socket, a request shows its port only in this header.
   const port = /:\d+$/.exec(String(request.getHeader('host')))?.[0] ?? ''
   // A caller may have passed a whole URL as the host by mistake.
-  const host = /[/@?]/.test(request.host) ? '(invalid host)' : hostForUrl(request.host) + port
-  if (isOwnRequest(host, request.path)) return
+  const named = /[/@?]/.test(request.host) ? '(invalid host)' : hostForUrl(request.host) + port
+  const { host, path } = targetOf(named, request.path)
+  if (isOwnRequest(host, path)) return
   begin(request, host, () => (request.socket ? waitOfSocket(request.socket) : WAIT_FOR_SOCKET))
   observeEvents(request)
 }

@@ -19,7 +19,7 @@ const program = `
 import { connect, createNode } from ${JSON.stringify(path.join(root, 'src', 'index.ts'))}
 
 async function main() {
-  const node = await createNode({ defaults: '0.6', port: 0, monitoringPort: 0, enableDefaultQueue: true, logLevel: 'ERROR' })
+  const node = await createNode({ port: 0, monitoringPort: 0, enableDefaultQueue: true, logLevel: 'ERROR' })
   node.register('add', (a, b) => a + b)
   const said = {}
   try {

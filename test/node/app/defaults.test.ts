@@ -1,185 +1,28 @@
-/** What `defaults: '0.6'` changes, and that a program without it stays as it was. */
-import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
-import { z } from 'zod'
+/** The option `defaults` is accepted with one value, and has no effect. */
+import { expect, expectTypeOf, it, onTestFinished } from 'vitest'
 import {
-  type Contract,
   connect,
   createNode,
   type Defaults,
   defineContract,
-  LoginRefusedError,
-  type Node,
   type TypedNode,
 } from '../../../src/index.ts'
-import { startSite, until } from '../../cluster/users/users-world.ts'
-import { connected, QUIET, startNode } from '../web/web-world.ts'
+import { QUIET } from '../web/web-world.ts'
 
-const NEW = { defaults: '0.6' } as const
-const ORDERS = defineContract({
-  workflows: { order: { input: z.null(), signals: { paid: z.unknown() } } },
-})
-
-type Worker = Pick<Node, 'workflow' | 'workflows'>
-
-async function behaviourOf(worker: Worker, options = {}) {
-  let cleansUp = false
-  const define: Parameters<Node['workflow']>[1] = (run) =>
-    run.waitFor('go').finally(() => run.step('undo', () => (cleansUp = true)))
-  worker.workflow('import', define, { onError() {}, ...options })
-  const takesKeys = await worker.workflows.start('import', null, { fairKey: 'a' }).then(
-    () => true,
-    () => false,
-  )
-  const run = await worker.workflows.start('import', null)
-  await until(async () => (await run.status()).state === 'suspended')
-  await run.cancel()
-  await run.result().catch(() => {})
-  const unknown = await worker.workflows
-    .get('import', 'other')
-    .cancel()
-    .catch(({ name }) => name)
-  return { cleansUp, takesKeys, again: await run.cancel(), unknown }
-}
-
-/** Returns how each request about a mistyped name ends. */
-async function mistakesOf(worker: Worker) {
-  worker.workflow('order', (run) => run.waitFor('paid'))
-  const run = await worker.workflows.start('order', null)
-  const missing = worker.workflows.get('oder', 'a')
-  const requests = [
-    run.signal('payed', 1),
-    missing.signal('paid', 1),
-    missing.cancel(),
-    missing.retry(),
-    worker.workflows.unschedule('oder', 'daily'),
-  ]
-  return Promise.all(requests.map((request) => request.catch(({ name }) => name)))
-}
-
-async function nodeWith(options: object, contract?: Contract): Promise<Worker> {
-  const node = await createNode({ ...QUIET, enableDefaultQueue: true, ...options }, { contract })
+it("accepts '0.8' and the type Defaults", async () => {
+  const contract = defineContract({})
+  const node = await createNode({ ...QUIET, defaults: '0.8' }, { contract })
   onTestFinished(() => node.stop())
   await node.start()
-  return node
-}
-
-describe.each<[string, typeof nodeWith]>([
-  ['node', nodeWith],
-  [
-    'client',
-    async (options, contract) =>
-      connected({ url: (await startNode()).url, ...options, ...(contract && { contract }) }),
-  ],
-])('the workflows of a %s', (_, create) => {
-  it('clean up, take a fairKey and refuse to cancel an unknown run', async () => {
-    expect(await behaviourOf(await create(NEW))).toEqual({
-      cleansUp: true,
-      takesKeys: true,
-      again: false,
-      unknown: 'JobNotFoundError',
-    })
-  })
-
-  it('name a mistyped signal or workflow, but only with the setting', async () => {
-    expect(await mistakesOf(await create(NEW, ORDERS))).toEqual([
-      'InvalidOptionError',
-      ...Array(4).fill('WorkflowNotFoundError'),
-    ])
-    const [signal, ...others] = await mistakesOf(await create({}, ORDERS))
-    expect(signal).toBe(true)
-    expect(others).not.toContain('WorkflowNotFoundError')
-  })
-
-  it('fail a run that waits for a mistyped signal, and keep its signal for the retry', async () => {
-    const worker = await create(NEW, ORDERS)
-    let name: string | string[] = 'paid'
-    let cleanUps = 0
-    const define: Parameters<Node['workflow']>[1] = (run) =>
-      run.waitFor(name as string).finally(() => run.step('release', () => cleanUps++))
-    worker.workflow('order', define, { onError() {} })
-    const run = await worker.workflows.start('order', null)
-    await until(async () => (await run.status()).state === 'suspended')
-    name = 'payed'
-    await run.signal('paid', 7)
-    await expect(run.result({ timeoutMs: 5_000 })).rejects.toThrow(/no signal 'payed'.*\[paid\]/)
-    expect(cleanUps).toBe(0)
-    name = ['paid', 'former']
-    await run.retry()
-    expect(await run.result()).toEqual({ name: 'paid', value: 7 })
-  })
-
-  it('do none of that without the setting', async () => {
-    expect(await behaviourOf(await create({}))).toEqual({
-      cleansUp: false,
-      takesKeys: false,
-      again: false,
-      unknown: false,
-    })
-  })
-
-  it('can still choose the former behaviour', async () => {
-    const options = { cancellation: 'stop', queue: { fairShare: false } }
-    expect(await behaviourOf(await create(NEW), options)).toMatchObject({
-      cleansUp: false,
-      takesKeys: false,
-    })
-  })
-})
-
-it('gives the results of steps their stored types', async () => {
-  const contract = defineContract({ workflows: { date: { input: z.null() } } })
-  const [typed, untyped, former] = await Promise.all([
-    createNode({ ...QUIET, ...NEW }, { contract }),
-    createNode({ ...QUIET, ...NEW }),
-    createNode(QUIET, { contract }),
-  ])
-  onTestFinished(
-    async () => void (await Promise.all([typed, untyped, former].map((one) => one.stop()))),
-  )
-  await typed.start()
-  const client = await connect({ url: typed.url, contract, ...NEW })
+  const client = await connect({ url: node.url, defaults: '0.8' })
   onTestFinished(() => client.close())
-  const passed: TypedNode<typeof contract & Defaults> = typed
-  const now = () => new Date(0)
-  passed.workflow(
-    'date',
-    async (run) => expectTypeOf(await run.step('a', now)).toBeString() && run.step('b', now),
-  )
-  untyped.workflow('date', async (run) => expectTypeOf(await run.step('a', now)).toBeString())
-  former.workflow('date', async (run) =>
-    expectTypeOf(await run.step('a', now)).toEqualTypeOf<Date>(),
-  )
-  expect(await (await client.workflows.start('date', null)).result()).toBe(now().toISOString())
-  client.workflow('date', async (run) => expectTypeOf(await run.step('a', now)).toBeString())
-  expectTypeOf(typed).toExtend<TypedNode<typeof contract>>()
+  expect(await client.call('echo', 1)).toBe(1)
+  expectTypeOf(node).toExtend<TypedNode<typeof contract & Defaults>>()
 })
 
-it.each([
-  [NEW, new TypeError('a bug'), 503],
-  [NEW, new LoginRefusedError('no'), 401],
-  [NEW, Object.assign(new Error('bad signature'), { name: 'JsonWebTokenError' }), 401],
-  [{}, new TypeError('a bug'), 401],
-])('with %j, a login whose hook throws %s gets %i', async (settings, error, status) => {
-  const site = await startSite({ authenticate: () => Promise.reject(error) }, settings)
-  await expect(site.logIn({ id: 'ada' })).rejects.toMatchObject({ status })
-})
-
-it('refuses the name of another release', async () => {
-  await expect(createNode({ defaults: '0.5' as never })).rejects.toThrow('"0.6"')
-  await expect(connect({ url: 'ws://127.0.0.1:1', defaults: 0.6 as never })).rejects.toThrow(
-    "'0.6'",
+it.for(['0.5', '0.7', 0.8] as never[])('refuses %j with the upgrade step', async (defaults) => {
+  await expect(createNode({ defaults })).rejects.toThrow(/defaults.*on mpreg 0\.8\.0/s)
+  await expect(connect({ url: 'ws://127.0.0.1:1', defaults })).rejects.toThrow(
+    /defaults.*on mpreg 0\.8\.0/s,
   )
-})
-
-it('warns of a workflow whose name is nearly one of the contract', async () => {
-  const lines: string[] = []
-  const logSink = (line: string) => void lines.push(line)
-  const settings = { ...QUIET, ...NEW, enableDefaultQueue: true, logLevel: 'WARNING' } as const
-  const node = await createNode(settings, { contract: ORDERS, logSink })
-  onTestFinished(() => node.stop())
-  await node.start()
-  for (const name of ['order', 'chat', 'ordr']) await node.untyped.workflow(name, () => {}).ready
-  expect(lines.filter((line) => line.includes('contract'))).toEqual([
-    expect.stringMatching(/no workflow 'ordr'.*did you mean 'order'/),
-  ])
 })

@@ -11,7 +11,7 @@ import { QUIET, startNode } from '../web/web-world.ts'
 
 const APPLICATION = `
   import { createNode } from ${JSON.stringify(join(root, 'src/index.ts'))}
-  const node = await createNode({ development: true, defaults: '0.6', port: 0, monitoringPort: 0 })
+  const node = await createNode({ development: true, port: 0, monitoringPort: 0 })
   node.workflow('review', (run) => run.waitFor('verdict'))
   await node.start()
   node.stopOnSignals()

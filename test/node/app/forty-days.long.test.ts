@@ -25,7 +25,7 @@ it('keeps its memory under the ceiling for 40 days', { timeout: 1_800_000 }, asy
   using fabric = await createTestFabric({
     ...{ nodes: 1, seed: 1, monitored: true, log: () => {} },
     settings: {
-      ...{ defaults: '0.8', enableDefaultCache: true, persistenceConfig: { mode: 'memory' } },
+      ...{ enableDefaultCache: true, persistenceConfig: { mode: 'memory' } },
       // The application's own data has limits of its own, and is no part of the ceiling.
       ...{ jobOutcomesMax: 100, pubsubBacklogBytesMax: MB },
     },

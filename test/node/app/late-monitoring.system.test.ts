@@ -21,7 +21,7 @@ it.runIf(isPostgresNeeded)(
     }
     async function started(options = {}) {
       const node = await createNode(
-        { defaults: '0.7', host: '127.0.0.1', port: 0, monitoringPort: 0, databaseUrl: server.url },
+        { host: '127.0.0.1', port: 0, monitoringPort: 0, databaseUrl: server.url },
         { logSink: (line) => void errors.push(line), ...options },
       )
       onTestFinished(() => node.stop())

@@ -26,7 +26,6 @@ async function started(settings: SettingsInput = {}) {
   const errors: string[] = []
   const node = await createNode(
     {
-      defaults: '0.7',
       host: '127.0.0.1',
       port: 0,
       monitoringPort: 0,
@@ -82,8 +81,8 @@ describe('a node that loads its monitoring late', { timeout: 60_000 }, () => {
   })
 
   it('answers the first question of the kind that nodes ask', async () => {
-    const { node } = await started()
-    expect(await node.call(REPORT_FUNCTION, 'chosenSettings', 'null')).toContain('0.7')
+    const { node } = await started({ drainSeconds: 4321 })
+    expect(await node.call(REPORT_FUNCTION, 'chosenSettings', 'null')).toContain('4321')
   })
 
   it('loads it for its first link to another node', async () => {
@@ -130,9 +129,5 @@ describe('a node that loads its monitoring late', { timeout: 60_000 }, () => {
     rmSync(dataDir, { recursive: true })
     cpSync(snapshot, dataDir, { recursive: true })
     expect(await isLate('2')).toBe(false)
-  })
-
-  it('loads it at the start with earlier defaults', async () => {
-    expect((await started({ defaults: '0.6' })).isLoaded()).toBe(true)
   })
 })

@@ -10,12 +10,6 @@ describe('a node that only runs jobs', () => {
     expect(await runningCode({})).toEqual([])
   })
 
-  it('loads only the routing without the recommended defaults', async () => {
-    const loaded = await runningCode({ defaults: null })
-    expect(loaded).toContain('federation/routing/graph/graph-monitor.ts')
-    expect(loaded.filter((file) => !file.startsWith('federation/routing/'))).toEqual([])
-  })
-
   it('loads none with SQLite either', async () => {
     const dataDir = await mkdtemp(path.join(tmpdir(), 'mpreg-loaded-'))
     onTestFinished(() => rm(dataDir, { recursive: true, force: true }))

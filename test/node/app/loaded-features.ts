@@ -42,7 +42,7 @@ const real = createRealEnv({})
 const { timers } = real
 const every = (ms, task, ...rest) => timers.every(Math.max(20, ms / 100), task, ...rest)
 const env = { ...real, timers: Object.create(timers, { every: { value: every } }) }
-const settings = { defaults: '0.6', host: '127.0.0.1', port: 0, monitoringPort: 0, logLevel: 'CRITICAL', ...${JSON.stringify(settings)} }
+const settings = { host: '127.0.0.1', port: 0, monitoringPort: 0, logLevel: 'CRITICAL', ...${JSON.stringify(settings)} }
 const node = await createNode(settings, { env })
 await node.start()
 await node.declareQueue('pages')

@@ -38,7 +38,7 @@ async function times(count: number, work: (number: number) => Promise<unknown>):
 }
 
 async function twoNodes() {
-  const settings = { defaults: '0.8', enableDefaultCache: true, logLevel: 'CRITICAL' } as const
+  const settings = { enableDefaultCache: true, logLevel: 'CRITICAL' } as const
   const fabric = await createTestFabric({ nodes: 2, seed: 1, monitored: true, settings })
   await fabric.advance(10_000)
   return fabric
@@ -80,7 +80,7 @@ it('keeps no huge key that the cache of no node has', async () => {
 })
 
 it('limits the gossip that waits for a peer', async () => {
-  using fabric = await createTestFabric({ nodes: 1, seed: 1, settings: { defaults: '0.8' } })
+  using fabric = await createTestFabric({ nodes: 1, seed: 1 })
   const node = fabric.node(0)
   async function announce(): Promise<void> {
     for (let number = 0; number < 2_000; number++) {

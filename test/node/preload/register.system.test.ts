@@ -352,7 +352,7 @@ describe('the settings', () => {
       [app.start({ MPREG_MONITORING_PORT: taken }), taken],
       [app.start({ MPREG_PORT: taken }, ['-r', 'mpreg/register']), taken],
       [app.start({ MPREG_LOG_LEVEL: 'LOUD', MPREG_PROFILING: 'no' }), 'MPREG_PROFILING'],
-      [app.start({}, ['-r', './old.cjs', ...IMPORT]), 'needs Node.js 22.18'],
+      [app.start({}, ['-r', './old.cjs', ...IMPORT]), 'needs Node.js 26 or later'],
     ] as const
     for (const [running, reason] of cases) {
       expect(await endingOf(running)).toEqual({ code: 4, signal: null, stdout: 'ran\n' })

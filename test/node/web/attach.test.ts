@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { createServer as createHttpServer, type IncomingMessage, request } from 'node:http'
 import { createServer as createHttpsServer, request as httpsRequest } from 'node:https'
 import type { Server } from 'node:net'
+import { text } from 'node:stream/consumers'
 import { serve } from '@hono/node-server'
 import express from 'express'
 import { fastify } from 'fastify'
@@ -134,15 +135,38 @@ describe('a node attached to a web server', () => {
     expect(paths).toEqual(['/other'])
   })
 
-  it('lets the server answer an upgrade request that no handler accepts', async () => {
-    const { at } = await attached()
-    const headers = { Connection: 'Upgrade, HTTP2-Settings', Upgrade: 'h2c' }
-    const body = 'x'.repeat(200_000)
+  it.for([
+    ['h2c', 0],
+    ['h2c', 20],
+    ['h2c', 200_000],
+    ['websocket', 200_000],
+  ] as const)(
+    'lets the server answer an upgrade request that no handler accepts (%s, %i bytes)',
+    async ([Upgrade, bytes]) => {
+      const { at } = await attached()
+      const headers = { Connection: 'Upgrade, HTTP2-Settings', Upgrade }
+      const body = 'x'.repeat(bytes)
 
-    const asked = request(`http://${at}/orders`, { method: 'POST', headers }).end(body)
-    const [answer] = (await once(asked, 'response')) as [IncomingMessage]
+      const asked = request(`http://${at}/orders`, { method: 'POST', headers }).end(body)
+      const [answer] = (await once(asked, 'response')) as [IncomingMessage]
 
-    expect(Buffer.concat(await answer.toArray()).toString()).toBe(`page POST /orders ${body}`)
+      expect((await text(answer)).trimEnd()).toBe(`page POST /orders ${body}`.trimEnd())
+    },
+  )
+
+  it("leaves the choice of upgrades to the server's own shouldUpgradeCallback", async () => {
+    const node = await startNode()
+    const server = createHttpServer(
+      { shouldUpgradeCallback: ({ url }) => url !== '/plain' },
+      (_request, response) => response.writeHead(204).end(),
+    )
+    new WebSocketServer({ server }).on('connection', (socket) => socket.close())
+    node.attach(server)
+    const at = await listen(server)
+
+    const statuses = ['mpreg', 'other', 'plain'].map((path) => handshake(`ws://${at}/${path}`))
+
+    expect(await Promise.all(statuses)).toEqual([101, 101, 204])
   })
 
   it('answers 503 before the node starts and after it stops, while web pages keep working', async () => {

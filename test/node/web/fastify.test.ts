@@ -34,7 +34,7 @@ describe('the Fastify plugin', () => {
 
   it('names the database that it has waited for, also inside a slow plugin', async () => {
     const databaseUrl = `postgres://a@127.0.0.1:${await freePort()}/a`
-    const node = await createNode({ ...QUIET, databaseUrl, defaults: '0.7' })
+    const node = await createNode({ ...QUIET, databaseUrl })
     onTestFinished(() => node.stop())
     const app = fastify({ pluginTimeout: 16_000 }).register(async (parent) => {
       await new Promise((resolve) => setTimeout(resolve, 300))

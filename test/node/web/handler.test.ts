@@ -25,7 +25,7 @@ const serve = (handler: (request: Request) => Promise<Response>) =>
   listen(createServer(getRequestListener(handler, OWN_GLOBALS)))
 
 async function start(options: HandlerOptions = {}, settings: SettingsInput = {}) {
-  const node = await startNode({ defaults: '0.6', ...settings })
+  const node = await startNode(settings)
   node.register('app.me', ({ caller }: Call) => caller.user?.id, { withCall: true })
   node.workflow('import', async (run) => {
     run.reportProgress({ done: 1 })

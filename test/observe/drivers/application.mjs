@@ -22,7 +22,7 @@ async function loadDrivers(load) {
     postgres: [urls.postgres, postgresJsUses((await import('postgres')).default)],
     mysql2: [urls.mysql, mysqlUses(await load('mysql2'))],
     ioredis: [urls.redis, ioredisUses(await load('ioredis'))],
-    'ioredis-6': [urls.redis, ioredisUses(await load('ioredis-6'))],
+    'ioredis-5': [urls.redis, ioredisUses(await load('ioredis-5'))],
     redis: [urls.redis, nodeRedisUses(await load('redis'))],
   }
 }

@@ -120,10 +120,10 @@ function ioredis(name: string, options = {}) {
 }
 
 const REDIS_CLIENTS = {
-  'ioredis 5': async () => ioredis('ioredis'),
-  'ioredis 6': async () => ioredis('ioredis-6'),
+  'ioredis 5': async () => ioredis('ioredis-5'),
+  'ioredis 6': async () => ioredis('ioredis'),
   'ioredis with automatic pipelines': async () =>
-    ioredis('ioredis-6', { enableAutoPipelining: true }),
+    ioredis('ioredis', { enableAutoPipelining: true }),
   async 'node-redis'() {
     const redis = await require('redis').createClient({ url: urls.redis }).connect()
     onTestFinished(() => redis.destroy())

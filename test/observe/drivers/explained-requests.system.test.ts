@@ -137,7 +137,7 @@ describe.skipIf(lacksServers)('a request of a driver', { timeout: 120_000 }, () 
     it.each([
       ['ioredis', false],
       ['ioredis', true],
-      ['ioredis-6', true],
+      ['ioredis-5', true],
     ])('with %s, if enableAutoPipelining is %s', async (name, enableAutoPipelining) => {
       const redis = openIoredis(urls.redis, { enableAutoPipelining }, name)
       await redis.set('text', 'a')
@@ -306,17 +306,6 @@ describe.skipIf(lacksServers)('a request of a driver', { timeout: 120_000 }, () 
         return pool.query('select 1')
       })
       expect(phasesOf(requests)).toEqual([['lookup_ms'], ['lookup_ms']])
-    })
-
-    it('has no phases with earlier defaults', async () => {
-      const { traceOf } = await startExplaining({ defaults: '0.7' })
-      const pool = openPg(urls.postgres)
-      const sql = openPostgresJs(urls.postgres)
-      const { spans } = await traceOf(() =>
-        Promise.all([pool.query('select 1'), sql.unsafe(SLOW_SQL)]),
-      )
-      expect(spans.length).toBeGreaterThan(2)
-      expect(JSON.stringify(spans)).not.toMatch(/"(?:line|connection)"/)
     })
   })
 })

@@ -19,7 +19,7 @@ it.skipIf(lacksServers)('every driver says what it did', { timeout: 180_000 }, a
     await Promise.all([pg.end(), sql.end(), mysql.end(), ioredis.quit(), redis.close()])
   })
   await Promise.all([sql`select 1`, ioredis.ping()])
-  const { node } = await startMonitored({ defaults: '0.8' })
+  const { node } = await startMonitored()
   onTestFinished(() => node.stop())
   node.register('report', async () => {
     await pg.query(`${SQL} 'secret'`)

@@ -10,6 +10,7 @@ import { connect } from '../../../src/client-node.ts'
 import { createNode, type SettingsInput } from '../../../src/index.ts'
 import { connect as connectDatabase } from '../../../src/postgres.ts'
 import { createPostgresServer, isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { sampled } from '../../support/sampled.ts'
 
 const PATIENCE = { timeout: 60_000 }
 const user = new AsyncLocalStorage<string>()
@@ -19,7 +20,7 @@ type Owned = { readonly payload: unknown }
 const strangers = (seen: readonly Sighting[]) =>
   seen.filter(([, owner, found]) => found !== undefined && found !== owner)
 
-async function startNode(settings: SettingsInput) {
+async function startNode(settings: SettingsInput = {}) {
   const node = await createNode({
     port: 0,
     logLevel: 'CRITICAL',
@@ -32,14 +33,14 @@ async function startNode(settings: SettingsInput) {
 }
 
 /** Defines work of each kind. Each also enters its user, as some SDKs do. */
-async function defineWork(settings: SettingsInput) {
+async function defineWork() {
   const seen: Sighting[] = []
   const note = (work: string, owner: unknown) => {
     seen.push([work, String(owner), user.getStore()])
     if (work !== 'local call') user.enterWith(String(owner))
   }
-  const near = await startNode(settings)
-  const far = await startNode({ ...settings, peers: [near.url] })
+  const near = await startNode()
+  const far = await startNode({ peers: [near.url] })
   near.register('near', (owner) => note('local call', owner))
   far.register('far', (owner) => note('remote call', owner))
   far.subscribe('news', ({ payload }) => note('subscriber', payload))
@@ -53,7 +54,7 @@ async function defineWork(settings: SettingsInput) {
   await near.workflow('import', async (run, owner: string) => {
     await run.step('read', () => sleep(1).then(() => note('step', owner)))
   }).ready
-  const client = await connect({ url: near.url, defaults: settings.defaults ?? undefined })
+  const client = await connect({ url: near.url })
   onTestFinished(() => client.close())
   await client.subscribe('views', ({ payload }) => note('client subscriber', payload))
   // Both publications and calls must have found the other node.
@@ -77,42 +78,28 @@ async function defineWork(settings: SettingsInput) {
 }
 
 describe('the requests of many users', { timeout: 120_000 }, () => {
-  it.for([
-    { defaults: '0.7', starter: undefined },
-    { defaults: '0.8', starter: 'the first user' },
-  ] as const)(
-    'lend their context to no other work (defaults $defaults, started by $starter)',
-    async ({ defaults, starter }) => {
-      const define = () => defineWork({ defaults })
-      const { requests, seen } = await (starter ? user.run(starter, define) : define())
-      const kinds = fc.array(fc.nat(requests.length - 1), { minLength: 2, maxLength: 12 })
-      const property = fc.property(kinds, async (chosen) => {
-        seen.length = 0
-        const made = chosen.map((kind, index) =>
-          user.run(`user ${index}`, () => requests[kind]?.(`user ${index}`)),
-        )
-        await Promise.all(made)
-        await vi.waitUntil(() => seen.length === chosen.length, { ...PATIENCE, interval: 5 })
-        expect(strangers(seen)).toEqual([])
-      })
-      const examples: [number[]][] = [[[...requests.keys()].flatMap((kind) => [kind, kind, kind])]]
-      await fc.assert(property, { numRuns: 15, examples, endOnFailure: true })
-    },
-  )
+  it('lend their context to no other work, even if the first of them has started it', async () => {
+    const { requests, seen } = await user.run('the first user', defineWork)
+    const kinds = fc.array(fc.nat(requests.length - 1), { minLength: 2, maxLength: 12 })
+    const property = fc.property(kinds, async (chosen) => {
+      seen.length = 0
+      const made = chosen.map((kind, index) =>
+        user.run(`user ${index}`, () => requests[kind]?.(`user ${index}`)),
+      )
+      await Promise.all(made)
+      await vi.waitUntil(() => seen.length === chosen.length, { ...PATIENCE, interval: 5 })
+      expect(strangers(seen)).toEqual([])
+    })
+    const examples: [number[]][] = [[[...requests.keys()].flatMap((kind) => [kind, kind, kind])]]
+    await fc.assert(property, { numRuns: sampled(15), examples, endOnFailure: true })
+  })
 
   it('lend it to no watcher of the presence that they change', async () => {
-    const node = await startNode({ defaults: '0.8' })
+    const node = await startNode()
     const seen: unknown[] = []
     await node.watchPresence('room', ({ type }) => type === 'join' && seen.push(user.getStore()))
     user.run('ada', () => node.subscribe('room', () => {}, { presence: { name: 'Ada' } }))
     await vi.waitFor(() => expect(seen).toEqual([undefined]), PATIENCE)
-  })
-
-  it('leave handlers the context of the application that has defined them, with earlier defaults', async () => {
-    const { requests, seen } = await user.run('shop', () => defineWork({ defaults: '0.7' }))
-    await Promise.all(requests.slice(1).map((request) => user.run('ada', () => request('ada'))))
-    await vi.waitUntil(() => seen.length === requests.length, PATIENCE)
-    expect(new Set(seen.map(([, , found]) => found))).toEqual(new Set(['shop']))
   })
 })
 
@@ -125,42 +112,39 @@ describe.runIf(isPostgresNeeded)('a call of work', { timeout: 120_000 }, () => {
     return () => server.dispose()
   }, 120_000)
 
-  async function openWorker(defaults: '0.7' | '0.8') {
-    const worker = await connectDatabase({ databaseUrl, defaults })
+  async function openWorker() {
+    const worker = await connectDatabase({ databaseUrl })
     onTestFinished(() => worker.close())
     return worker
   }
 
-  it.for(['0.7', '0.8'] as const)(
-    'shows its request to no run, nor does a request that defines work (defaults %s)',
-    async (defaults) => {
-      const worker = await openWorker(defaults)
-      const seen: Sighting[] = []
-      const began = Promise.withResolvers<void>()
-      const note = (owner: unknown) => void seen.push(['work', String(owner), user.getStore()])
-      const ofAda = user.run('ada', async () => {
-        worker.workflow('import', (run, owner: string) =>
-          run.step('save', async () => {
-            began.resolve()
-            note(owner)
-            await vi.waitUntil(() => seen.length === 3, PATIENCE)
-          }),
-        )
-        await worker.workflows.start('import', 'ada')
-        await worker.work({ forMs: 90_000 })
-      })
-      await began.promise
-      await user.run('bob', async () => {
-        await worker.declareQueue('late')
-        await worker.submit('late', 'cy')
-        worker.consume('late', ({ payload }: Owned) => note(payload))
-        await worker.workflows.start('import', 'bob')
-        await worker.work({ forMs: 90_000 })
-      })
-      await ofAda
-      expect(seen.map(([, , found]) => found)).toEqual([undefined, undefined, undefined])
-    },
-  )
+  it('shows its request to no run, nor does a request that defines work', async () => {
+    const worker = await openWorker()
+    const seen: Sighting[] = []
+    const began = Promise.withResolvers<void>()
+    const note = (owner: unknown) => void seen.push(['work', String(owner), user.getStore()])
+    const ofAda = user.run('ada', async () => {
+      worker.workflow('import', (run, owner: string) =>
+        run.step('save', async () => {
+          began.resolve()
+          note(owner)
+          await vi.waitUntil(() => seen.length === 3, PATIENCE)
+        }),
+      )
+      await worker.workflows.start('import', 'ada')
+      await worker.work({ forMs: 90_000 })
+    })
+    await began.promise
+    await user.run('bob', async () => {
+      await worker.declareQueue('late')
+      await worker.submit('late', 'cy')
+      worker.consume('late', ({ payload }: Owned) => note(payload))
+      await worker.workflows.start('import', 'bob')
+      await worker.work({ forMs: 90_000 })
+    })
+    await ofAda
+    expect(seen.map(([, , found]) => found)).toEqual([undefined, undefined, undefined])
+  })
 
   it("gives steps Vercel's token and services, but nothing else of the request", async () => {
     const requests = new AsyncLocalStorage<object>()
@@ -168,7 +152,7 @@ describe.runIf(isPostgresNeeded)('a call of work', { timeout: 120_000 }, () => {
     const host = { get }
     vi.stubGlobal(Symbol.for('@vercel/request-context'), host)
     onTestFinished(() => void vi.unstubAllGlobals())
-    const worker = await openWorker('0.8')
+    const worker = await openWorker()
     const found: unknown[] = []
     worker.workflow('ask', (run) => run.step('model', () => void found.push(host.get())))
     const waitUntil = () => {}

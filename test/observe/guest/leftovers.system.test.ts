@@ -18,9 +18,9 @@ function run(source: string): Promise<{ code: unknown; stdout: string; stderr: s
 }
 
 /** A step creates a client whose timer rejects when the program says so. */
-const lateRejection = (defaults: string, listens: boolean, when: string) => `
+const lateRejection = (listens: boolean, when: string) => `
   if (${listens}) process.on('unhandledRejection', ({ message }) => console.log('heard', message))
-  const node = await createNode({ defaults: '${defaults}', port: 0, logLevel: 'ERROR' })
+  const node = await createNode({ port: 0, logLevel: 'ERROR' })
   const [due, fired, second] = [1, 2, 3].map(() => Promise.withResolvers())
   const fire = async () => (due.resolve(), await fired.promise, await sleep(10))
   const createClient = () => void due.promise.then(() => setTimeout(() => {
@@ -41,25 +41,15 @@ const lateRejection = (defaults: string, listens: boolean, when: string) => `
 
 describe('a rejection in the timer of a step', { timeout: 120_000 }, () => {
   it.for(['step', 'run', 'stop'])("is the application's after the %s", async (when) => {
-    const heard = await run(lateRejection('0.8', true, when))
+    const heard = await run(lateRejection(true, when))
     expect(heard).toEqual({ code: 0, stdout: 'heard flush failed\nsurvived\n', stderr: '' })
-    const alone = await run(lateRejection('0.8', false, when))
+    const alone = await run(lateRejection(false, when))
     expect(alone).toEqual({ code: 1, stdout: '', stderr: expect.stringContaining('flush failed') })
-  })
-
-  it.for(['run', 'stop'])('ends no process with earlier defaults after the %s', async (when) => {
-    const heard = await run(lateRejection('0.7', true, when))
-    expect(heard).toEqual({ code: 0, stdout: 'heard flush failed\nsurvived\n', stderr: '' })
-    expect(await run(lateRejection('0.7', false, when))).toEqual({
-      code: 0,
-      stdout: 'survived\n',
-      stderr: expect.stringMatching(/has outlived run \w+ of workflow mail/),
-    })
   })
 
   it('ends no process if the work has not had its chance to handle it', async () => {
     const outcome = await run(`
-      const node = await createNode({ defaults: '0.8', port: 0, logLevel: 'CRITICAL' })
+      const node = await createNode({ port: 0, logLevel: 'CRITICAL' })
       const errors = []
       const onError = ({ message }) => errors.push(message)
       const [fetched, began] = [Promise.withResolvers(), Promise.withResolvers()]
@@ -93,13 +83,10 @@ describe('a rejection in the timer of a step', { timeout: 120_000 }, () => {
   })
 })
 
-it.for(['0.7', '0.8'])(
-  'a timer keeps no data of its request, call, job or step (defaults %s)',
-  { timeout: 120_000 },
-  async (defaults) => {
-    const outcome = await run(`
+it('a timer keeps no data of its request, call, job or step', { timeout: 120_000 }, async () => {
+  const outcome = await run(`
       process.on('uncaughtException', (error) => (console.error(error), process.exit(1)))
-      const node = await createNode({ defaults: '${defaults}', port: 0, logLevel: 'CRITICAL' })
+      const node = await createNode({ port: 0, logLevel: 'CRITICAL' })
       const data = new Map()
       const nothing = () => {}
       async function leaveTimer(kind, value) {
@@ -136,16 +123,15 @@ it.for(['0.7', '0.8'])(
       }
       console.log(data.size, kept().join())
       process.exit(0)`)
-    expect(outcome).toEqual({ code: 0, stdout: '5 \n', stderr: '' })
-  },
-)
+  expect(outcome).toEqual({ code: 0, stdout: '5 \n', stderr: '' })
+})
 
 it('a job fails if its timer throws in a process that survives that', {
   timeout: 120_000,
 }, async () => {
   const outcome = await run(`
     process.on('uncaughtException', () => {})
-    const node = await createNode({ defaults: '0.8', port: 0, logLevel: 'CRITICAL' })
+    const node = await createNode({ port: 0, logLevel: 'CRITICAL' })
     await node.start()
     await node.declareQueue('scans', { maxRetries: 0 })
     node.consume('scans', () => new Promise(() => setTimeout(() => { throw new Error('no scanner') })))
@@ -157,7 +143,7 @@ it('a job fails if its timer throws in a process that survives that', {
 it('a step that hangs keeps no patch in place', { timeout: 120_000 }, async () => {
   const outcome = await run(`
     const { emit } = process
-    const node = await createNode({ defaults: '0.8', port: 0, logLevel: 'CRITICAL' })
+    const node = await createNode({ port: 0, logLevel: 'CRITICAL' })
     const options = { timeoutMs: 10, retries: 0, abortGraceMs: 10 }
     node.workflow('stuck', (run) => run.step('hang', () => new Promise(() => {}), options))
     await node.start()

@@ -2,7 +2,6 @@
 import { channel } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { getRequestListener } from '@hono/node-server'
 import { Controller, Get, Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
@@ -65,14 +64,14 @@ const { createNode } = await import(new URL('../../../src/index.ts', import.meta
 const seen = { imported: changes() }
 
 async function use() {
-  const node = await createNode({ defaults: process.env.DEFAULTS, port: 0, logLevel: 'CRITICAL' })
+  const node = await createNode({ port: 0, logLevel: 'CRITICAL' })
   const step = () => visit().then((answers) => Object.assign(seen, { answers, running: changes() }))
   node.workflow('visit', (run) => run.step('all', () => step().then(() => {})))
   await node.start()
   await (await node.workflows.start('visit', null)).result()
   return node
 }
-let nodes = [await use(), await use()]
+const nodes = [await use(), await use()]
 await nodes[0].stop()
 seen.shared = changes()
 await nodes[1].stop()
@@ -80,12 +79,5 @@ seen.stopped = changes()
 await (await use()).stop()
 seen.stoppedAgain = changes()
 
-nodes = undefined
-for (const server of servers) server.close().closeAllConnections?.()
-for (let round = 0; globalThis.gc && changes().length > 0 && round < 200; round++) {
-  globalThis.gc()
-  await sleep(50)
-}
-seen.collected = changes()
 console.log(JSON.stringify(seen))
 process.exit(0)

@@ -15,10 +15,8 @@ const OF_BUN = ['listeners of mpreg:unhandledRejection', 'process.Symbol(mpreg.r
 
 async function changesOn(runtime: 'node' | 'bun' | 'deno', variables = {}) {
   const { args, program } =
-    runtime === 'node'
-      ? { program: process.execPath, args: 'COLLECTS' in variables ? ['--expose-gc'] : [] }
-      : installRuntime(runtime)
-  const env = { ...process.env, ...QUIET, DEFAULTS: '0.8', ...variables }
+    runtime === 'node' ? { program: process.execPath, args: [] } : installRuntime(runtime)
+  const env = { ...process.env, ...QUIET, ...variables }
   const { stdout } = await promisify(execFile)(program, [...args, PROGRAM], { env })
   return JSON.parse(stdout) as Record<string, string[]>
 }
@@ -50,11 +48,6 @@ describe('the patches of nodes', { timeout: 180_000 }, () => {
       expect(seen).toMatchObject({ answers: ANSWERS, imported: [], stopped: [], stoppedAgain: [] })
     },
   )
-
-  it('keep only that of rejections with earlier defaults, until no callback of a run is left', async () => {
-    const seen = await changesOn('node', { DEFAULTS: '0.7', COLLECTS: 'yes' })
-    expect(seen).toMatchObject({ stopped: ['process.emit'], collected: [] })
-  })
 
   it('can all be switched off', async () => {
     const seen = await changesOn('node', { MPREG_DISABLED_PATCHES: 'all' })

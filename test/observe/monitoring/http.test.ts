@@ -477,18 +477,28 @@ describe('listening', () => {
     expect((await json('/')).body.monitoring_port).toBe(service.port)
   })
 
-  it('recovers soon after silent connections have taken all connection slots', async () => {
+  it.for([
+    ['silent connections', ''],
+    ['unfinished requests', 'GET /livez HTTP/1.1\r\n'],
+  ])('recovers soon after %s have taken all connection slots', async ([, sent = '']) => {
     const { get, service } = await runMonitor()
-    const silent = await Promise.all(Array.from({ length: 520 }, () => openSocket(service.port)))
+    const taken: Socket[] = []
     onTestFinished(() => {
-      for (const socket of silent) socket.destroy()
+      for (const socket of taken) socket.destroy()
     })
-    await expect(get('/livez', { signal: AbortSignal.timeout(500) })).rejects.toThrow()
+    // A burst would overflow the kernel's backlog, so that the server might accept too few of them.
+    for (let count = 0; count < 512; count++) {
+      const socket = await openSocket(service.port)
+      taken.push(socket.resume())
+      socket.write(sent)
+    }
     const answered = () =>
       get('/livez', { signal: AbortSignal.timeout(500) })
         .then(({ status }) => status)
         .catch(() => 0)
     await expect.poll(answered).toBe(200)
+    // The server must have made room, because it has no further slot.
+    await expect.poll(() => taken.some((socket) => socket.destroyed)).toBe(true)
   })
 
   it('reclaims the slots of idle keep-alive connections', async () => {

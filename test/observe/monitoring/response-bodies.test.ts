@@ -1,12 +1,15 @@
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { get, type IncomingMessage, type OutgoingHttpHeaders, type ServerResponse } from 'node:http'
-import { connect as dial } from 'node:net'
+import { createServer as createSecureServer } from 'node:https'
+import { type AddressInfo, connect as dial } from 'node:net'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createVirtualEnv } from '../../../src/core/base/index.ts'
 import type { WorkRow } from '../../../src/core/wire/index.ts'
 import { DependencyMeters } from '../../../src/observe/recording/dependency-meters.ts'
+import { CertificateDirectory, mintCertificate } from '../../core/transport/mint-certificate.ts'
 import { serve } from '../../support/http-server.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 import { collectRows, observedTable } from '../../support/observed-table.ts'
@@ -223,24 +226,72 @@ describe('a provider that does not answer', () => {
   })
 })
 
-it('does not count the tunnel of a proxy as a request', async () => {
-  const api = await serve((_request, response) => response.setHeader('connection', 'close').end())
-  const proxy = await serve(() => {})
-  let tunnels = 0
-  proxy.server.on('connect', (_request, socket) => {
-    tunnels++
-    const target = dial(Number(api.host.split(':')[1]), '127.0.0.1')
-    for (const one of [socket, target]) one.on('error', () => {})
-    socket.write('HTTP/1.1 200 OK\r\n\r\n', () => socket.pipe(target).pipe(socket))
-  })
-  const module = new URL('../../../src/observe/recording/outgoing-requests.ts', import.meta.url)
-  const program = `
-    const { watchOutgoingRequests } = await import('${module}')
-    const env = { clock: { monotonic: () => 0 }, timers: { after: () => () => {} } }
-    const begin = (host) => (console.log('began', host), () => console.log('ended', host))
-    watchOutgoingRequests({ env, begin })
-    await (await fetch('${api.url}')).text()`
-  const env = { NODE_USE_ENV_PROXY: '1', HTTP_PROXY: proxy.url }
-  const { stdout } = await promisify(execFile)(process.execPath, ['-e', program], { env })
-  expect([tunnels, stdout]).toEqual([1, `began ${api.host}\nended ${api.host}\n`])
-}, 60_000)
+describe('a request through a proxy', () => {
+  const sources = fileURLToPath(new URL('../../../src/', import.meta.url))
+  const SENDERS = {
+    fetch: '(url) => fetch(url).then((answer) => answer.text())',
+    http: `(url) => new Promise((resolve) =>
+      require(new URL(url).protocol.slice(0, -1)).get(url, (answer) => answer.on('end', resolve).resume()))`,
+  }
+
+  /**
+   * Returns what a process records, which sends one request of its application and one of MPREG.
+   */
+  async function recorded(send: string, url: string, variables: NodeJS.ProcessEnv) {
+    const program = `
+      const { watchOutgoingRequests } = require('${sources}observe/recording/outgoing-requests.ts')
+      const { asOwnRequest } = require('${sources}core/base/index.ts')
+      const env = { clock: { monotonic: () => 0 }, timers: { after: () => () => {} } }
+      const begin = (host) => (console.log('began', host), () => console.log('ended', host))
+      watchOutgoingRequests({ env, begin })
+      const send = ${send}
+      send('${url}/orders').then(() => asOwnRequest('${url}/own', () => send('${url}/own?a=1')))`
+    const env = { NODE_USE_ENV_PROXY: '1', ...variables }
+    return (await promisify(execFile)(process.execPath, ['-e', program], { env })).stdout
+  }
+
+  it.each(Object.entries(SENDERS))(
+    'counts once for its host if %s has it forwarded',
+    async (_name, send) => {
+      const api = await serve(() => {})
+      const asked: unknown[] = []
+      const proxy = await serve(({ url }, response) => {
+        asked.push(url)
+        response.setHeader('connection', 'close').end()
+      })
+      const lines = await recorded(send, api.url, { HTTP_PROXY: proxy.url })
+      expect(asked).toEqual([`${api.url}/orders`, `${api.url}/own?a=1`])
+      expect(lines).toBe(`began ${api.host}\nended ${api.host}\n`)
+    },
+    60_000,
+  )
+
+  it.each(Object.entries(SENDERS))(
+    'counts once for its host if %s opens a tunnel',
+    async (_name, send) => {
+      using directory = new CertificateDirectory()
+      const certificate = mintCertificate({ name: 'localhost' })
+      const { certFile } = directory.add('api', certificate)
+      const api = createSecureServer(
+        { cert: certificate.certPem, key: certificate.keyPem },
+        (_request, response) => response.setHeader('connection', 'close').end(),
+      )
+      await once(api.listen(0, '127.0.0.1'), 'listening')
+      onTestFinished(() => void api.close())
+      const { port } = api.address() as AddressInfo
+      const proxy = await serve(() => {})
+      let tunnels = 0
+      proxy.server.on('connect', (_request, socket) => {
+        tunnels++
+        const target = dial(port, '127.0.0.1')
+        for (const one of [socket, target]) one.on('error', () => {})
+        socket.write('HTTP/1.1 200 OK\r\n\r\n', () => socket.pipe(target).pipe(socket))
+      })
+      const host = `localhost:${port}`
+      const variables = { HTTPS_PROXY: proxy.url, NODE_EXTRA_CA_CERTS: certFile }
+      const lines = await recorded(send, `https://${host}`, variables)
+      expect([tunnels, lines]).toEqual([2, `began ${host}\nended ${host}\n`])
+    },
+    60_000,
+  )
+})

@@ -49,7 +49,7 @@ describe.runIf(isPostgresNeeded)('a pool that the application lends', { timeout:
   /** Sentry keeps its active span in a storage like this one. */
   const request = new AsyncLocalStorage<string>()
 
-  async function lend(defaults?: '0.8') {
+  async function lend() {
     const seen: { text: string; isTraced: boolean; request: string | undefined }[] = []
     const hooks = { onCommit() {} }
     const pool = new pg.Pool({ connectionString: database.url, max: 1 })
@@ -67,7 +67,7 @@ describe.runIf(isPostgresNeeded)('a pool that the application lends', { timeout:
     const owner = await postgres.connect({ databaseUrl: database.url, clusterId })
     await owner.declareQueue('mails')
     await owner.close()
-    const sender = await postgres.connect({ pool, clusterId, defaults })
+    const sender = await postgres.connect({ pool, clusterId })
     onTestFinished(() => sender.close().then(() => pool.end()))
     await sender.send('mails', 0)
     seen.length = 0
@@ -86,14 +86,8 @@ describe.runIf(isPostgresNeeded)('a pool that the application lends', { timeout:
     expect(seen.filter(({ isTraced }) => isTraced).map(({ text }) => text)).toEqual(['SELECT 42'])
   })
 
-  it("runs its statements in the request's context, without '0.8'", async () => {
-    const { seen, sender } = await lend()
-    await request.run('checkout', () => sender.send('mails', 1))
-    expect([...new Set(seen.map((one) => one.request))]).toEqual(['checkout'])
-  })
-
   it("hides its statements from other tracers, unless they are in the application's transaction", async () => {
-    const { pool, seen, sender } = await lend('0.8')
+    const { pool, seen, sender } = await lend()
     const requests = () => [...new Set(seen.splice(0).map((one) => one.request))]
     await request.run('checkout', () => sender.send('mails', 1))
     expect(requests()).toEqual([undefined])

@@ -11,8 +11,8 @@ const spans: ReadableSpan[] = []
 
 type Shop = Awaited<ReturnType<typeof startShop>>
 
-async function startShop(defaults: '0.7' | '0.8' = '0.8') {
-  const monitored = await startMonitored({ defaults })
+async function startShop() {
+  const monitored = await startMonitored()
   onTestFinished(monitored.stop)
   const { node } = monitored
   /** The trace of each round. */
@@ -162,11 +162,5 @@ describe('with OpenTelemetry', () => {
     await vi.waitFor(() => expect(linksOf(shop.ids[4])).toEqual([shop.ids[0]]), WAIT)
     const ofSender = spans.filter((span) => span.spanContext().traceId === shop.ids[0])
     expect(ofSender.filter(({ name }) => name === 'process workflow.poll')).toHaveLength(1)
-  })
-
-  it('keeps one trace with the earlier defaults', async () => {
-    const [ofRun, ofChain] = [await startShop('0.7'), await startShop('0.7')]
-    expect(await ofRun.lengths(await continuing(ofRun), 5)).toEqual([5])
-    expect(await ofChain.lengths(await throughCalls(ofChain, ROUNDS))).toEqual([ROUNDS])
   })
 })

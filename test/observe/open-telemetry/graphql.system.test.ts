@@ -316,12 +316,4 @@ describe.concurrent('requests whose status hides their errors', { timeout: 240_0
       { kind: 'outcome unknown', count: 2 },
     ])
   })
-
-  it('judges a route by its status alone with the earlier defaults', async (context) => {
-    const shop = await startShop(context, ADVISED, { defaults: '0.7' })
-    await shop.query('/direct', CHECKOUT)
-    context
-      .expect((await shop.routes())['POST /direct'])
-      .toMatchObject({ count: 4, failed_percent: 0 })
-  })
 })

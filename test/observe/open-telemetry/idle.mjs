@@ -9,13 +9,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { trace } from '@opentelemetry/api'
 import pg from 'pg'
 
-const { databaseUrl, defaults, sources } = JSON.parse(process.argv[2])
+const { databaseUrl, sources } = JSON.parse(process.argv[2])
 const { connect, createNode } = await import(`${sources}index.ts`)
 const postgres = await import(`${sources}postgres.ts`)
 const tracer = trace.getTracer('shop')
 const pool = new pg.Pool({ connectionString: databaseUrl, idleTimeoutMillis: 0 })
-const clusterId = `shared-${defaults}`
-const common = { defaults, host: '127.0.0.1', port: 0, logLevel: 'CRITICAL' }
+const clusterId = 'shared'
+const common = { host: '127.0.0.1', port: 0, logLevel: 'CRITICAL' }
 
 async function started(settings) {
   const node = await createNode({ ...common, ...settings })
@@ -41,13 +41,12 @@ const all = await tracer.startActiveSpan('request', async () => {
     persistenceConfig: { mode: 'sqlite', dataDir: mkdtempSync('data-') },
     peers: [deadPeer],
   })
-  const client = await connect(local.url, { defaults })
+  const client = await connect(local.url)
   const worker = await postgres.connect({
     databaseUrl,
-    clusterId: `serverless-${defaults}`,
-    defaults,
+    clusterId: 'serverless',
   })
-  const sender = await postgres.connect({ pool, clusterId, defaults })
+  const sender = await postgres.connect({ pool, clusterId })
   for (const [name, one] of Object.entries({ node, local, client, worker })) {
     await one.declareQueue(`${name}-mails`)
     const ready = serve(one, name)

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 const { files, sources } = JSON.parse(process.argv[2])
 const { createNode } = await import(`${sources}index.ts`)
 const { CERTIFICATE_POLL_MS } = await import(`${sources}core/transport/security/tls.ts`)
-const settings = { defaults: '0.8', host: '127.0.0.1', port: 0, logLevel: 'CRITICAL' }
+const settings = { host: '127.0.0.1', port: 0, logLevel: 'CRITICAL' }
 const backends = [{ protocol: 'static_config', configPath: 'nodes.json', discoveryInterval: 2 }]
 const node = await createNode({ ...settings, ...files, autoDiscovery: { backends } })
 globalThis.spans.length = 0

@@ -60,31 +60,28 @@ describe.skipIf(!isPostgresNeeded)("MPREG's own work", { timeout: 240_000 }, () 
   }, 300_000)
   afterAll(() => server?.dispose())
 
-  it.concurrent.for(['0.7', '0.8'])(
-    "makes no spans with the defaults of %s, and leaves the application's own alone",
-    async (defaults, context) => {
-      const { expect } = context
-      const program = await launch(context, 'idle.mjs', {
-        preload: EVERY_INSTRUMENTATION,
-        options: { databaseUrl: server.url, defaults },
-      })
-      const worked = await program.ask<Span[]>('work')
-      await program.ask('settle')
-      const idle = await program.ask<Span[]>('idle')
-      expect([...new Set(idle.map((span) => JSON.stringify(span)))]).toEqual([])
+  it("makes no spans, and leaves the application's own alone", async (context) => {
+    const { expect } = context
+    const program = await launch(context, 'idle.mjs', {
+      preload: EVERY_INSTRUMENTATION,
+      options: { databaseUrl: server.url },
+    })
+    const worked = await program.ask<Span[]>('work')
+    await program.ask('settle')
+    const idle = await program.ask<Span[]>('idle')
+    expect([...new Set(idle.map((span) => JSON.stringify(span)))]).toEqual([])
 
-      const parentsOf = (prefix: string) =>
-        worked.filter(({ name }) => name.startsWith(prefix)).map(({ parent }) => parent)
-      for (const name of ['fs readFileSync', 'dns.lookup', 'GET'])
-        expect(parentsOf(name)).toContain('checkout')
-      expect(parentsOf('tcp.connect')).toContain('pg.connect')
-      // The second send has used the application's transaction.
-      expect(new Set(parentsOf('pg.query'))).toEqual(
-        new Set([
-          ...['node', 'local', 'client', 'worker'].map((name) => `process workflow.${name}`),
-          ...['request ask', 'execute ask', 'checkout', 'send node-mails'],
-        ]),
-      )
-    },
-  )
+    const parentsOf = (prefix: string) =>
+      worked.filter(({ name }) => name.startsWith(prefix)).map(({ parent }) => parent)
+    for (const name of ['fs readFileSync', 'dns.lookup', 'GET'])
+      expect(parentsOf(name)).toContain('checkout')
+    expect(parentsOf('tcp.connect')).toContain('pg.connect')
+    // The second send has used the application's transaction.
+    expect(new Set(parentsOf('pg.query'))).toEqual(
+      new Set([
+        ...['node', 'local', 'client', 'worker'].map((name) => `process workflow.${name}`),
+        ...['request ask', 'execute ask', 'checkout', 'send node-mails'],
+      ]),
+    )
+  })
 })

@@ -4,7 +4,7 @@ import { createServer } from 'node:http'
 
 const { databaseUrl, library, sources } = JSON.parse(process.argv[2])
 const { createNode } = await import(`${sources}index.ts`)
-const settings = { defaults: '0.8', host: '127.0.0.1', port: 0, logLevel: 'CRITICAL' }
+const settings = { host: '127.0.0.1', port: 0, logLevel: 'CRITICAL' }
 const libraries = {
   async knex() {
     const { default: knex } = await import('knex')

@@ -57,7 +57,7 @@ async function countRejections() {
 const acquires = () => [tarn, sequelize].map(({ prototype }) => prototype.acquire)
 const [alone, originals] = [await countRejections(), acquires()]
 const { createNode } = await import(`${sources}index.ts`)
-const settings = { defaults: '0.8', host: '127.0.0.1', port: 0, logLevel: 'CRITICAL' }
+const settings = { host: '127.0.0.1', port: 0, logLevel: 'CRITICAL' }
 await (await createNode(settings)).start()
 const areWrapped = acquires().every((acquire) => !originals.includes(acquire))
 process.send({ alone, areWrapped, beside: await countRejections() })

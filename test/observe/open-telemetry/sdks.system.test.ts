@@ -52,7 +52,7 @@ describe.runIf(isPostgresNeeded)('a real SDK', { timeout: 240_000 }, () => {
 
   async function startShop(sdk: Sdk, loading: Loading, urls: object) {
     const settings = {
-      ...{ defaults: '0.8', host: '127.0.0.1', port: 0, clusterId: newName() },
+      ...{ host: '127.0.0.1', port: 0, clusterId: newName() },
       ...{ logLevel: 'DEBUG', monitoringToken: TOKEN },
     }
     const given = { ...urls, ...loading, databaseUrl: database.url, marker: MARKER, sdk, settings }

@@ -14,10 +14,10 @@ import { createHTTPHandler } from '@trpc/server/adapters/standalone'
 import { execute, GraphQLError, graphql } from 'graphql'
 import { createSchema, createYoga } from 'graphql-yoga'
 
-const { defaults = '0.8', settings, sources, token } = JSON.parse(process.argv[2])
+const { settings, sources, token } = JSON.parse(process.argv[2])
 const { createNode } = await import(`${sources}index.ts`)
 const node = await createNode({
-  ...{ defaults, host: '127.0.0.1', port: 0 },
+  ...{ host: '127.0.0.1', port: 0 },
   ...{ logLevel: 'WARNING', monitoringToken: token },
   ...settings,
 })

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { sampled } from '../../support/sampled.ts'
 import { certificate } from './peers.ts'
 
 const STEPS = [
@@ -24,7 +25,7 @@ const script = fc.record({
 })
 
 it('an application sees the same of its sockets with and without a node, and exits', async () => {
-  const scripts = await fc.sample(script, { numRuns: 75, seed: 1 })
+  const scripts = await fc.sample(script, { numRuns: sampled(75), seed: 1 })
   const input = JSON.stringify({ scripts, certificate: certificate() })
   const { stderr, stdout } = await promisify(execFile)(
     process.execPath,

@@ -28,7 +28,6 @@ async function startCluster(app: RuntimeApplication, stack: AsyncDisposableStack
     caFile: files.write('ca.crt', issuer.certPem),
   }
   const shared = {
-    defaults: '0.6',
     host: '127.0.0.1',
     port: 0,
     logLevel: 'CRITICAL',

@@ -122,7 +122,7 @@ function checkStorage(
     const storage = startDatabase
       ? { databaseUrl: await startDatabase() }
       : { persistenceConfig: { mode: 'sqlite', dataDir: 'data' } }
-    const SETTINGS = JSON.stringify({ defaults: '0.6', host: '127.0.0.1', port: 0, ...storage })
+    const SETTINGS = JSON.stringify({ host: '127.0.0.1', port: 0, ...storage })
     for (let kill = 0; kill < kills; kill++) {
       await using program = app.launch('killed.mjs', { SETTINGS })
       for (let runs = 0; runs < 5 + (kill % 7); runs++) await program.line()

@@ -96,12 +96,14 @@ export class AttachedServer implements Attachment, Interceptor {
     return true
   }
 
-  upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): boolean {
+  takesUpgrade(request: IncomingMessage): boolean {
+    return this.#paths.takesUpgrade(request)
+  }
+
+  upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     if (this.#live === undefined || this.#closing !== undefined)
-      return this.#paths.upgrade(request, socket)
-    if (!this.#paths.isOfClients(request)) return false
-    this.#live.upgrade(request, socket, head)
-    return true
+      this.#paths.upgrade(request, socket)
+    else this.#live.upgrade(request, socket, head)
   }
 
   serverCloses(): void {

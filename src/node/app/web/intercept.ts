@@ -9,13 +9,13 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { Server as TlsServer } from 'node:tls'
-import { IS_NODE } from '../../../core/platform/runtime.ts'
 
-/** `handle` and `upgrade` return false to leave a request to the server's listeners. */
 export interface Interceptor {
+  /** Returns false to leave the request to the server's listeners. */
   handle(request: IncomingMessage, response: ServerResponse): boolean
-  upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): boolean
+  takesUpgrade(request: IncomingMessage): boolean
+  /** It is called only for a request that `takesUpgrade` accepts. */
+  upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void
   /**
    * Called when the server stops accepting connections. The server then waits for all its
    * connections, including upgraded ones.
@@ -32,7 +32,7 @@ interface Chain {
   open: Interceptor[]
   /** The stand-ins of removed interceptors, by their keys. */
   readonly removed: Map<string, Interceptor>
-  readonly declineUpgrade: typeof declineUpgrade
+  readonly closeUnclaimed: typeof closeUnclaimed
 }
 
 /**
@@ -53,8 +53,8 @@ export function intercept(
   const chain = (server as { [CHAIN]?: Chain })[CHAIN] ?? wrap(server)
   chain.open = [interceptor, ...chain.open]
   // A server emits `upgrade` only while it has a listener.
-  if (!server.listeners('upgrade').includes(chain.declineUpgrade))
-    server.on('upgrade', chain.declineUpgrade)
+  if (!server.listeners('upgrade').includes(chain.closeUnclaimed))
+    server.on('upgrade', chain.closeUnclaimed)
   return (standIn) => {
     chain.open = chain.open.filter((other) => other !== interceptor)
     chain.removed.set(standIn.key, standIn)
@@ -62,18 +62,33 @@ export function intercept(
 }
 
 function wrap(server: Server): Chain {
-  const chain: Chain = { open: [], removed: new Map(), declineUpgrade }
+  const chain: Chain = { open: [], removed: new Map(), closeUnclaimed }
   const emit: (event: string, ...args: unknown[]) => boolean = server.emit.bind(server)
   const close = server.close.bind(server)
+  // A server that speaks only HTTP/2 neither has this callback nor calls it.
+  const shouldUpgrade = Reflect.get(server, 'shouldUpgradeCallback')
 
-  function isTaken(takes: (interceptor: Interceptor) => boolean): boolean {
-    return chain.open.some(takes) || (chain.removed.size > 0 && chain.removed.values().some(takes))
+  function find(takes: (interceptor: Interceptor) => boolean): Interceptor | undefined {
+    return chain.open.find(takes) ?? chain.removed.values().find(takes)
   }
 
   function interceptingEmit(event: string, ...args: unknown[]): boolean {
-    if (event === 'request' && isTaken((one) => one.handle(...(args as Request)))) return true
-    if (event === 'upgrade' && isTaken((one) => one.upgrade(...(args as Upgrade)))) return true
-    return emit(event, ...args)
+    if (event === 'request' && find((one) => one.handle(...(args as Request)))) return true
+    const taker = event === 'upgrade' && find((one) => one.takesUpgrade(args[0] as IncomingMessage))
+    if (!taker) return emit(event, ...args)
+    taker.upgrade(...(args as Upgrade))
+    return true
+  }
+
+  /**
+   * A server without an upgrade listener serves upgrade requests as plain requests (RFC 9110,
+   * section 7.8), and clients that offer `h2c` with every request rely on that. So the listener
+   * that `intercept` adds must not count.
+   */
+  function shouldUpgradeCallback(request: IncomingMessage): boolean {
+    const hasTaker =
+      server.listenerCount('upgrade') > 1 || find((one) => one.takesUpgrade(request)) !== undefined
+    return hasTaker && shouldUpgrade.call(server, request)
   }
 
   function notifyingClose(callback?: (error?: Error) => void): Server {
@@ -81,23 +96,13 @@ function wrap(server: Server): Chain {
     return close(callback)
   }
 
-  Object.assign(server, { emit: interceptingEmit, close: notifyingClose, [CHAIN]: chain })
-  if (!IS_NODE) declineUpgradesEarly(server)
+  Object.assign(server, {
+    emit: interceptingEmit,
+    close: notifyingClose,
+    shouldUpgradeCallback,
+    [CHAIN]: chain,
+  })
   return chain
-}
-
-/**
- * Bun consumes the body of an upgrade request, so `declineUpgrade` cannot hand it back. But Bun and
- * Deno ask this callback before they release the connection.
- */
-function declineUpgradesEarly(server: Server): void {
-  const original = Reflect.get(server, 'shouldUpgradeCallback')
-  if (typeof original !== 'function') return
-  function shouldUpgradeCallback(request: IncomingMessage): boolean {
-    const isWebSocket = request.headers.upgrade?.toLowerCase() === 'websocket'
-    return (isWebSocket || server.listenerCount('upgrade') > 1) && original.call(server, request)
-  }
-  Object.assign(server, { shouldUpgradeCallback })
 }
 
 /** Returns the request's path without the query string. */
@@ -131,17 +136,9 @@ export function isHttp2Only(server: Server): boolean {
 }
 
 /**
- * A server without an upgrade listener serves upgrade requests as plain requests (RFC 9110 §7.8),
- * and clients that offer `h2c` with every request rely on that. The server has already released the
- * connection at this point, so this hands it back with the same request minus its `Upgrade` header.
+ * Closes a connection that has no other listener, as the server itself would. One arrives here only
+ * if the application has replaced `shouldUpgradeCallback` after the node was attached.
  */
-function declineUpgrade(this: Server, ...[request, socket, head]: Upgrade): void {
-  if (this.listenerCount('upgrade') > 1) return
-  const { httpVersion, method, rawHeaders, url } = request
-  const lines = [`${method} ${url} HTTP/${httpVersion}`]
-  for (let i = 0; i < rawHeaders.length; i += 2)
-    if (rawHeaders[i]?.toLowerCase() !== 'upgrade')
-      lines.push(`${rawHeaders[i]}: ${rawHeaders[i + 1]}`)
-  socket.unshift(Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'), head]))
-  this.emit(this instanceof TlsServer ? 'secureConnection' : 'connection', socket)
+function closeUnclaimed(this: Server, ...[, socket]: Upgrade): void {
+  if (this.listenerCount('upgrade') === 1) socket.destroy()
 }

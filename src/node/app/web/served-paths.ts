@@ -34,7 +34,7 @@ export class ServedPaths implements Interceptor {
     this.#dashboard = dashboard
   }
 
-  isOfClients(request: IncomingMessage): boolean {
+  takesUpgrade(request: IncomingMessage): boolean {
     const path = pathOf(request)
     return this.live !== false && (path === this.live || path === `${this.live}/`)
   }
@@ -55,10 +55,8 @@ export class ServedPaths implements Interceptor {
     return true
   }
 
-  upgrade(request: IncomingMessage, socket: Duplex): boolean {
-    if (!this.isOfClients(request)) return false
+  upgrade(_request: IncomingMessage, socket: Duplex): void {
     socket.on('error', () => {})
     socket.end(refusalResponse(503, NOT_SERVING), () => socket.destroy())
-    return true
   }
 }

@@ -2,7 +2,7 @@
 import { createChain, openLedger } from 'mpreg/ledger'
 import { createTestFabric } from 'mpreg/testing'
 
-const fabric = await createTestFabric({ nodes: 2, seed: 1, settings: { defaults: '0.6' } })
+const fabric = await createTestFabric({ nodes: 2, seed: 1 })
 const node = fabric.node(0)
 node.workflow(
   'trial',

@@ -4,7 +4,7 @@ import { createTestFabric } from 'mpreg/testing'
 const FORMS = [(wait) => wait, (wait) => wait.then((value) => value), async (wait) => await wait]
 const SIGNALS = ['no', 'no', 'yes', 'no']
 
-const fabric = await createTestFabric({ nodes: 1, seed: 1, settings: { defaults: '0.6' } })
+const fabric = await createTestFabric({ nodes: 1, seed: 1 })
 fabric.node(0).workflow('rounds', async (run, form) => {
   const seen = []
   for (const round of SIGNALS.keys()) {
