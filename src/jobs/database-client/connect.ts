@@ -46,7 +46,7 @@ export async function clientParts(
   const { defaults = '0.8' } = options
   const errors = errorForms(options.withholdErrorMessages ?? options.encryption !== undefined)
   const env = createRealEnv({ log: withErrorForms(consoleLogWith(undefined), errors) })
-  const keyring = createKeyring(env, options.encryption, defaults)
+  const keyring = createKeyring(env, options.encryption)
   let { tracer } = options
   if (tracer === undefined && isOpenTelemetryRegistered())
     tracer = (await import('../../core/platform/client-tracer.ts')).createClientTracer(env)

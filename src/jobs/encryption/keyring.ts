@@ -3,15 +3,7 @@
  * A key that is in use is renewed before it expires, so a short outage of its service is harmless.
  */
 
-import {
-  type DefaultFlags,
-  type DefaultsRelease,
-  defaultFlagsOf,
-  type Env,
-  isThenable,
-  pause,
-  withTimeLimit,
-} from '../../core/base/index.ts'
+import { type Env, isThenable, pause, withTimeLimit } from '../../core/base/index.ts'
 import { strictErrorText } from '../../core/telemetry/index.ts'
 import { errorLine } from '../../core/wire/index.ts'
 import { EncryptionError, isKeyId, type Tags } from '../wire/index.ts'
@@ -56,25 +48,22 @@ type KeyFinder = Extract<EncryptionOptions['keys'], (id: string) => unknown>
 export function createKeyring(
   env: Env,
   options: EncryptionOptions | undefined,
-  defaults?: DefaultsRelease | null,
 ): Keyring | undefined {
-  return options === undefined ? undefined : new Keyring(env, options, defaults)
+  return options === undefined ? undefined : new Keyring(env, options)
 }
 
 export class Keyring {
   readonly current: string | undefined
-  readonly flags: DefaultFlags
   readonly #env: Env
   readonly #keyFor: EncryptionOptions['keyFor']
   readonly #find: KeyFinder | undefined
   readonly #keys = new Map<string, CachedKey>()
   readonly #lookups = new Map<string, Lookup>()
 
-  constructor(env: Env, options: EncryptionOptions, defaults?: DefaultsRelease | null) {
+  constructor(env: Env, options: EncryptionOptions) {
     checkEncryption(options)
     const { current, keyFor, keys } = options
     this.#env = env
-    this.flags = defaultFlagsOf(defaults)
     this.current = current ?? undefined
     this.#keyFor = keyFor
     if (typeof keys === 'function') this.#find = keys

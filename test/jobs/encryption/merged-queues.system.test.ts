@@ -18,8 +18,11 @@ it('an encrypted message survives a merge into a node without keys', async () =>
   await alone.stop()
 
   const source = await nodesOn({ ...storage, peers: [target.url] }).start(withKeys('k1'))
-  await eventually(() => source.call('queue_merge', 'mails'))
-  await eventually(async () => expect(await waiting(target)).toHaveLength(1))
+  // The request does nothing until the node has set its queue aside.
+  await eventually(async () => {
+    await source.call('queue_merge', 'mails')
+    expect(await waiting(target)).toHaveLength(1)
+  })
   await source.stop()
   await target.stop()
   expect(await waiting(await start(withKeys('k1')))).toEqual(['Ada'])

@@ -141,11 +141,14 @@ it('a request that its run already has is answered when the key is back', async 
   expect(await fabric.settle(asked, 300_000)).toBe('done')
 })
 
-it('a send that waits for its key is not overtaken', async () => {
+it('a send that waits for its key is not overtaken within its order key', async () => {
   const { fabric, node } = await setUp()
   await fabric.settle(node.declareQueue('line'))
   await fabric.settle(node.send('line', 0))
-  await fabric.settle(Promise.all([node.send('line', 1, ACME), node.send('line', 2)]))
+  const ordered = { orderKey: 'a' }
+  await fabric.settle(
+    Promise.all([node.send('line', 1, { ...ACME, ...ordered }), node.send('line', 2, ordered)]),
+  )
   const waiting = await fabric.settle(node.queues.peek('line'))
   expect(waiting.map(({ payload }) => payload)).toEqual([0, 1, 2])
 })

@@ -271,7 +271,7 @@ async function assemble(
         settings.release ?? (network === undefined ? releaseIn(deps.environment) : undefined),
       program: network === undefined ? ownProgram().program : undefined,
       contract,
-      keyring: createKeyring(env, deps.encryption, settings.defaults),
+      keyring: createKeyring(env, deps.encryption),
       users: deps.users,
       supervised,
     }),
