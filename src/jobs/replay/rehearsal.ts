@@ -216,6 +216,7 @@ export class Rehearsal {
       this.#newStepsLeft -= passed.length
       return this.#newStepsLeft > 0
     }
+    if (this.#endLeftSteps(execution)) return true
     if (this.#mustCancel) {
       this.#mustCancel = false
       this.#queue.cancel()
@@ -224,6 +225,19 @@ export class Rehearsal {
     this.frontier ??= { open, count: execution.asked.size }
     const looksAhead = isOpen(this.#run) && this.#plan.cancels === undefined
     return looksAhead && this.#rounds++ < ROUNDS_MAX && this.#nextRound(open, wakeAt)
+  }
+
+  /**
+   * A stored run may have completed without cancelling the jobs that its function has left open.
+   * Returns whether there were such steps.
+   */
+  #endLeftSteps(execution: ReplayExecution): boolean {
+    if (this.#run.state !== 'completed') return false
+    const left = execution.open.filter(
+      (asked) => asked.stored && asked.step.cancellation?.isEnd && !execution.isAssumed(asked),
+    )
+    for (const asked of left) execution.assume(asked, () => undefined)
+    return left.length > 0
   }
 
   /** The history says that this function goes on by itself, some time after its last step. */

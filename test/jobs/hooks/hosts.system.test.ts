@@ -6,7 +6,7 @@ import { NestFactory } from '@nestjs/core'
 import { tool } from 'ai'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
-import { aroundWork, connect, connectCluster, type Node } from '../../../src/index.ts'
+import { aroundWork, connect, connectCluster, createNode, type Node } from '../../../src/index.ts'
 import { InjectMpreg, MPREG_NODE, MpregConsumer, MpregModule } from '../../../src/nestjs.ts'
 import { createNextNode } from '../../../src/next.ts'
 import * as postgres from '../../../src/postgres.ts'
@@ -166,7 +166,7 @@ describe.runIf(isPostgresNeeded)('a hook', () => {
 })
 
 it("wraps the steps of a chat, and sees the provider's error as a cause", async () => {
-  const node = await createNode(QUIET)
+  const node = await createNode({ port: 0, monitoringEnabled: false, logLevel: 'CRITICAL' })
   const { errors } = record(node)
   const steps = new AsyncLocalStorage<string | undefined>()
   aroundWork(node, (work, next) => steps.run(work.step, next))

@@ -7,7 +7,7 @@ import { createTestFabric, exportRun, replay } from '../../../src/testing.ts'
 export type Code = (run: WorkflowRun, input: never) => unknown
 
 export const quote = (run: WorkflowRun) =>
-  run.step('quote', (): Record<string, never> => ({ amount: 40, currency: 'EUR' }) as never)
+  run.step('quote', (): Record<string, unknown> => ({ amount: 40, currency: 'EUR' }))
 export const hold = (run: WorkflowRun, name = 'hold') => run.step(name, () => 'held')
 export const release = (run: WorkflowRun) => run.step('release', () => 'released')
 export const ship = (run: WorkflowRun) => run.step('ship', () => 'shipped')

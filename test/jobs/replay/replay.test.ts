@@ -1,7 +1,7 @@
 /** What a replay and the check before a deploy say about changes that people make. */
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { defineContract, type Node, type WorkflowRun } from '../../../src/index.ts'
+import { defineContract, type WorkflowRun } from '../../../src/index.ts'
 import { createTestFabric, exportRun, replay } from '../../../src/testing.ts'
 import { type Code, hold, holdAndShip, order, ordersOn, quote, release, ship } from './orders.ts'
 
@@ -89,9 +89,9 @@ describe('a replay of the same code', () => {
       seed: 1,
       contract,
     })
-    const node = fabric.node(0) as unknown as Node
-    const setup = (on: Node) =>
-      on.workflow('digest', async (run, { at, text }: z.infer<typeof input>) => {
+    const node = fabric.node(0)
+    const setup = (on: typeof node) =>
+      on.workflow('digest', async (run, { at, text }) => {
         const sizes = await run.step('count', () => new Map([['text', 2n]]))
         return [text.length, at.getTime(), sizes.get('text'), run.scheduledFor?.getTime() ?? 'none']
       })
@@ -113,15 +113,13 @@ describe('a change is found if the run', () => {
     const { total } = await quote(run)
     await holdAndShip(run, async () => {
       await run.waitFor('approval')
-      return (total as unknown as number).toFixed(2)
+      return (total as number).toFixed(2)
     })
   }
 
   it('throws on the old shape of a result, with the field and the line', async () => {
     const orders = await ordersOn(order)
-    const report = await orders.replay(
-      async (run) => ((await quote(run)).total as unknown as string).length,
-    )
+    const report = await orders.replay(async (run) => ((await quote(run)).total as string).length)
     expect(report.differences).toMatchObject([{ kind: 'throws', step: 'hold', line: inThisFile }])
     expect(report.differences[0]?.message).toContain(
       "'total' in the stored result of step 'quote', which has only [amount, currency]",
@@ -133,7 +131,7 @@ describe('a change is found if the run', () => {
       const price = await quote(run)
       await holdAndShip(run, async () => {
         const { by } = (await run.waitFor('approval')) as { by: string }
-        return [by, (price.total as unknown as number).toFixed(2)]
+        return [by, (price.total as number).toFixed(2)]
       })
     })
     expect(differences).toMatchObject([{ kind: 'throws', line: inThisFile }])

@@ -26,7 +26,7 @@ const PATIENCE_MS = 180_000
 const NOTICED_MS = 60_000
 const POLL_MS = { first: 250, last: 4_000 }
 
-type Judged = Pick<Program, 'isForced' | 'part' | 'timeoutMs'>
+type Judged = Pick<Program, 'part' | 'timeoutMs'> & Partial<Pick<Program, 'isForced'>>
 
 /** Resolves with the violations, each with the id of its run. */
 export async function runCase(open: OpenWorld, given: Case): Promise<Violation[]> {
