@@ -6,7 +6,7 @@
 import { RECENT_SECONDS, STOPPED_PAUSES } from '../../../core/telemetry/index.ts'
 import { programIn, workflowOfQueue } from '../../../core/wire/index.ts'
 import type { HoldingConsumer, QueueFacts } from '../front/counts/fact-types.ts'
-import { DAILY_SECONDS, START_SECONDS } from './absences.ts'
+import { START_SECONDS } from './absences.ts'
 
 export interface QueueFault {
   readonly code:

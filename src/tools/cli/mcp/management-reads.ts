@@ -2,9 +2,7 @@
 import { memberAt } from '../../../core/base/index.ts'
 import { answerFailure, queryOf } from '../monitoring/answers.ts'
 import type { JsonAnswer, MonitorClient } from '../monitoring/client.ts'
-import { textAt } from '../output/json-value.ts'
 import type { Reply } from './bounded-text.ts'
-import { ToolFailure } from './failure-text.ts'
 import { textInput } from './tool.ts'
 
 type Query = Parameters<typeof queryOf>[0]

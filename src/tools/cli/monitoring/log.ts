@@ -13,10 +13,9 @@ import { anyCase, collectNames, positiveInteger, timeSpan } from '../options/opt
 import { type FormatFlags, formatOption, printBody, printShort } from '../output/body-output.ts'
 import { listAt, numberAt, textAt } from '../output/json-value.ts'
 import { printable } from '../output/lines.ts'
-import { CommandFailure, UsageError } from '../output/outcome.ts'
+import { UsageError } from '../output/outcome.ts'
 import { colored, localTime } from '../output/table.ts'
-import { answerFailure, bodyOf, queryOf } from './answers.ts'
-import type { MonitorClient } from './client.ts'
+import { answerFailure, queryOf } from './answers.ts'
 
 type Flags = MonitoringFlags & FormatFlags
 

@@ -1,5 +1,5 @@
 /** `mpreg report` shows discovery statistics. */
-import { type Command, Option } from 'commander'
+import { type Command } from 'commander'
 import type { JsonObject } from '../../../core/base/index.ts'
 import {
   type MonitoringFlags,
@@ -7,7 +7,7 @@ import {
   monitoringOptions,
 } from '../options/monitoring-options.ts'
 import { positiveInteger } from '../options/option-values.ts'
-import { type Format, type FormatFlags, formatOption, printBody } from '../output/body-output.ts'
+import { type FormatFlags, formatOption, printBody } from '../output/body-output.ts'
 import { listAt, numberAt, objectAt, textAt } from '../output/json-value.ts'
 import { localTime, printTable, type TableContent } from '../output/table.ts'
 import { bodyOf } from './answers.ts'
