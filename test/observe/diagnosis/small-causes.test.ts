@@ -144,7 +144,10 @@ function kept(name: string, waiting: number, node_id = NAMES.nodeId) {
   const blocking_locks = [{ name, waiting, since: ONSET, callers: [] }]
   return raftDoctor
     .examine(
-      examined({ node_id, coordination: { leader: NAMES.nodeId, missing: [], blocking_locks } }),
+      examined({
+        node_id,
+        coordination: { leader: NAMES.nodeId, members: [], missing: [], blocking_locks },
+      }),
     )
     .map(readSuspicion)
 }
@@ -336,7 +339,12 @@ const PAIRS: Record<string, (isCause: boolean) => Pair> = {
     ],
   }),
   'blocked children and their parents': (isCause) => {
-    const runs = { workflow: 'ship', reason: "queue 'x', which does not exist", run: 'r' }
+    const runs = {
+      workflow: 'ship',
+      reason: "queue 'x', which does not exist",
+      run: 'r',
+      lack: { kind: 'queue', name: 'x' },
+    }
     const exam = examined({ blocked_runs: [{ ...runs, since: ONSET, count: isCause ? 1_000 : 1 }] })
     return {
       link: ['runs_need_queue', 'work_stuck order'],

@@ -5,7 +5,7 @@
  */
 import { writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { type Command } from 'commander'
+import type { Command } from 'commander'
 import { isObject, type JsonObject, memberAt } from '../../../core/base/index.ts'
 import { filePath, parseJsonText } from '../../../core/files/index.ts'
 import { textOfGivenFile } from '../options/given-file.ts'

@@ -2,7 +2,9 @@
 import { memberAt } from '../../../core/base/index.ts'
 import { answerFailure, queryOf } from '../monitoring/answers.ts'
 import type { JsonAnswer, MonitorClient } from '../monitoring/client.ts'
+import { textAt } from '../output/json-value.ts'
 import type { Reply } from './bounded-text.ts'
+import { ToolFailure } from './failure-text.ts'
 import { textInput } from './tool.ts'
 
 type Query = Parameters<typeof queryOf>[0]
@@ -18,8 +20,14 @@ export async function read(
 ) {
   const search = query instanceof URLSearchParams ? query : queryOf(query)
   const answer = await client.getJson(`/mgmt/v1${path}?${search}`)
-  if (answer.status !== 200) throw answerFailure(answer)
-  return withoutEnvelope(answer.body)
+  if (answer.status === 200) return withoutEnvelope(answer.body)
+  // The management API explains its own 404. A Python node does not have that API.
+  if (answer.status !== 404 || textAt(answer.body, 'error', 'message') !== undefined)
+    throw answerFailure(answer)
+  throw new ToolFailure(
+    'The server is a Python node, or no node at all, and cannot answer this tool. Ask the user to name another node.',
+    { cause: answerFailure(answer) },
+  )
 }
 
 export function withoutEnvelope({

@@ -1,5 +1,5 @@
 /** `mpreg report` shows discovery statistics. */
-import { type Command } from 'commander'
+import type { Command } from 'commander'
 import type { JsonObject } from '../../../core/base/index.ts'
 import {
   type MonitoringFlags,

@@ -2,7 +2,7 @@
  * `mpreg monitor status` shows the health, persistence, transport and systems of a node on one
  * screen.
  */
-import { type Command } from 'commander'
+import type { Command } from 'commander'
 import { type JsonObject, memberAt } from '../../../core/base/index.ts'
 import { commands, shapedFacts } from '../../../core/telemetry/index.ts'
 import { canBeMissed, lossOf } from '../../../observe/diagnosis/index.ts'

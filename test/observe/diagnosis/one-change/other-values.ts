@@ -29,6 +29,7 @@ const IS_CODE = 'It is a function of the application.'
 /** The settings that are not tried, each with its reason. A name also covers its fields. */
 const EXEMPT: Readonly<Record<string, string>> = {
   allowed_origins: 'It concerns only browsers.',
+  defaults: 'It has no effect.',
   host: IS_ADDRESS,
   port: IS_ADDRESS,
   listen: 'A simulated host has only one listener.',
