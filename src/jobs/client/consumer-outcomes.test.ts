@@ -403,12 +403,4 @@ describe('a job at its consumer', () => {
     ])
     expect(stopped).toStrictEqual({ value: undefined })
   })
-
-  it('is acknowledged as a message if its queue has moved to a node without jobs', async () => {
-    const { deliver, finish, node } = setUp()
-    await deliver(JOB)
-    await finish(7)
-    await node.answer('queue_job_complete', UNKNOWN)
-    expect(node.last('queue_ack').kwargs).toMatchObject({ message_id: 'm', attempt: 2 })
-  })
 })

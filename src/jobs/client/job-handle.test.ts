@@ -127,7 +127,10 @@ describe('the result of a job', () => {
 
   it.each([
     ['an unknown function', UNKNOWN],
-    ['a node without jobs', failure('it offers no queue_job_status')],
+    [
+      'a Python node',
+      new RpcError({ code: 1003, message: 'no jobs', explanation: { missing_function: STATUS } }),
+    ],
   ])('fails on %s only if the job was never seen', async (_, error) => {
     const { job, jobs, node } = setUp()
     const [seen, unseen] = [watch(job.result()), watch(jobs.handle('q', 'k').result())]

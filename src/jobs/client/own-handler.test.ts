@@ -1,12 +1,12 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 
 it.each([
-  ['24.0.0', [true, true]],
-  ['22.18.0', [true, false]],
-])('recognises a handler on Node.js %s before and after an await: %j', async (node, expected) => {
-  vi.stubGlobal('process', { ...process, versions: { node } })
+  ['node', process, [true, true]],
+  ['browser', { ...process, getBuiltinModule: undefined }, [true, false]],
+])('recognises a handler in a %s before and after an await', async (runtime, global, expected) => {
+  vi.stubGlobal('process', global)
   onTestFinished(() => void vi.unstubAllGlobals())
-  const path = `./own-handler.ts?node=${Number.parseInt(node, 10)}`
+  const path = `./own-handler.ts?runtime=${runtime}`
   const own = new ((await import(path)) as typeof import('./own-handler.ts')).OwnHandler()
   // The words in a handler's source make no difference.
   const consumer = { stop: () => own.isRunning }

@@ -218,6 +218,7 @@ export class QueueSender {
       for (const [index, message] of messages.entries())
         settle(message, answers[index] as SendAnswer)
     } catch (error) {
+      // A Python node takes messages only one by one.
       if (error instanceof CommandNotFoundError) {
         this.#charactersMax = 0
         for (const message of messages) void this.#sendAlone(queue, message)

@@ -26,7 +26,7 @@ describe('a message in a transaction', () => {
     ['it is full', { error_message: 'it is full' }, []],
     ['does not keep it in PostgreSQL', { queue_id: null }, []],
     ['its node does not keep it', { row: null }, []],
-    ['no node of this release uses that database', {}, []],
+    ['no node uses that database', {}, []],
     ['may not send to queue q', {}, ['{"isAllowed":{"send_prepared":false}}']],
     ['outside a transaction, so nothing was sent', {}, [ALLOWED, 'outside']],
     ['is in another database', {}, [ALLOWED, null]],

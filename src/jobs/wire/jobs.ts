@@ -148,7 +148,7 @@ export interface JobsSummary {
    */
   readonly blocked: number
   /** The number of runs of a workflow that sleep or wait. */
-  readonly suspended?: number
+  readonly suspended: number
   /** When the next run is due or times out, in Unix seconds. A PostgreSQL queue leaves it out. */
   readonly next_wake_at?: number | null
   readonly outcomes_kept: number

@@ -1,6 +1,6 @@
 /**
  * The reasons for which a queue refuses a message. Code branches on the code of a refusal, and only
- * this file turns a code into text. Released clients match some of the texts, so those must stay.
+ * this file turns a code into text. Some of the texts are those of Python nodes, and must stay.
  */
 
 import { workflowOfQueue } from './workflow-names.ts'

@@ -109,8 +109,8 @@ describe('messages that are moved', () => {
     const queues = createQueues({ env, exchange, storage: () => storage }, QUEUES_PRESETS.standard)
     queues.create('a')
     const queue = queues.get('a') as Queue
-    for (let sent = 0; sent < 1_700; sent++) queue.send('t', BODY, 'at_least_once')
-    queue.send('t', BODY, 'at_least_once', {}, `last${markOf({ id: ORDER })}`)
+    for (let sent = 0; sent < 1_700; sent++) await queue.sendDurably('t', BODY, 'at_least_once')
+    await queue.sendDurably('t', BODY, 'at_least_once', {}, `last${markOf({ id: ORDER })}`)
     const chosen = { move: ORDER, sentUntil: LATER, ids: undefined, idEnd: markOf({ id: ORDER }) }
     expect(await within(env, queue.operations.reserve(100, chosen))).toHaveLength(1)
   })

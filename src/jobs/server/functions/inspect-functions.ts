@@ -65,7 +65,7 @@ export function inspectFunctions(
 /** Only a queue that has blocked jobs or outcomes reports them. */
 function withJobs(info: object | undefined, queue: Queue): object | undefined {
   const jobs = queue.jobs.summary()
-  const count = jobs.blocked + (jobs.suspended ?? 0) + jobs.outcomes_kept
+  const count = jobs.blocked + jobs.suspended + jobs.outcomes_kept
   return info === undefined || count === 0 ? info : { ...info, jobs }
 }
 

@@ -20,7 +20,7 @@ export class PostgresOpenRows {
   }
 
   /** The counts of the latest poll are used only for what the statement has left unread. */
-  async groups({ blocked, suspended = 0 }: JobsSummary): Promise<OpenGroup[]> {
+  async groups({ blocked, suspended }: JobsSummary): Promise<OpenGroup[]> {
     const { counts, number, state, store } = this.#rows
     const wasEmpty = counts.waiting + counts.inFlight + blocked + suspended === 0
     const found = await store.openWork.groups({ queue: number, wasEmpty })

@@ -123,11 +123,6 @@ export class MergeClaims {
     return id === APART ? undefined : id
   }
 
-  /** Whether the queue belongs to this node alone, regardless of what other nodes have. */
-  isApart(queue: string): boolean {
-    return this.#claims.get(queue)?.id === APART
-  }
-
   /** Returns the stored claim of a queue, or undefined if the queue was stored without one. */
   of(queue: string): OwnClaim | undefined {
     return this.#claims.get(queue)

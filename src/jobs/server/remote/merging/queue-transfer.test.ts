@@ -72,7 +72,7 @@ describe('a queue that moves to another node', () => {
     )
     await env.advance(10_000)
     await move.done
-    expect(asked).toEqual(['begin', 'begin', 'messages', 'messages', 'end'])
+    expect(asked).toEqual(['begin', 'begin', 'jobs', 'jobs', 'messages', 'messages', 'end'])
     expect(queues.get('jobs')).toBeUndefined()
   })
 
@@ -87,10 +87,11 @@ describe('a queue that moves to another node', () => {
   it('loses no message that it accepts while its last jobs leave', async () => {
     const { asked, env, move, queues } = await setUp(() => 'done', { isEmpty: true })
     const queue = queues.get('jobs') as Queue
-    const summary = queue.jobs.summary()
+    const moves = queue.moves as NonNullable<Queue['moves']>
+    const remainingJobs = moves.remainingJobs.bind(moves)
     let isHidden: boolean | undefined
     // This stands for a sender that has found the queue a moment earlier.
-    vi.spyOn(queue.jobs, 'summary').mockImplementationOnce(() => {
+    vi.spyOn(moves, 'remainingJobs').mockImplementationOnce((bytesMax) => {
       isHidden = queues.get('jobs') === undefined
       void queue.enqueue({
         topic: 't',
@@ -98,11 +99,11 @@ describe('a queue that moves to another node', () => {
         guarantee: 'at_least_once',
         options: {},
       })
-      return summary
+      return remainingJobs(bytesMax)
     })
     await env.advance(1_000)
     await move.done
-    expect([isHidden, asked]).toEqual([true, ['begin', 'messages', 'end']])
+    expect([isHidden, asked]).toEqual([true, ['begin', 'jobs', 'messages', 'end']])
   })
 
   it.each([true, false])(
@@ -152,7 +153,7 @@ describe('a queue that moves to another node', () => {
       })
 
       it('hands them over if the move succeeds', async () => {
-        const { requests } = await moveWith('done')
+        const requests = (await moveWith('done')).requests.filter(({ kind }) => kind !== 'jobs')
         expect(requests.map(({ kind }) => kind)).toEqual(['begin', 'begin', 'messages', 'end'])
         const { routes, schedules } = (requests[1] as MoveRequest & { kind: 'begin' }).sources
         expect([requests[1], routes]).toMatchObject([{ is_update: true }, [{ pattern: 'late.#' }]])

@@ -117,6 +117,6 @@ describe('a message with a key for the queue of another node', () => {
   it('is refused unless that node announces that it would heed the key', () => {
     expect(problemAt(announcedConfig({ ...DEFAULTS, fair_share: true }))).toBeUndefined()
     expect(problemAt(announcedConfig(DEFAULTS))).toContain('fairKey needs a queue with fairShare')
-    expect(problemAt({ max_size: '10' })).toContain('upgrade its node')
+    expect(problemAt({ max_size: '10' })).toContain('does not announce support')
   })
 })
