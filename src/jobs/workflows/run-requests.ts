@@ -45,7 +45,7 @@ export class RunRequests extends DeliveryRequests<JobMessage<unknown>> {
   async suspend(signals: number, wakeAt: number | null, wait?: RunWait): Promise<boolean> {
     await this.message.progressSent
     const outcome = await this.confirming(async () => {
-      const kwargs = { signals, wake_at: wakeAt, wait }
+      const kwargs = { signals, wake_at: wakeAt, wait: wait ?? null }
       const answer = await this.ask<{ outcome: Suspension }>('queue_job_suspend', kwargs)
       return answer.outcome !== 'lost' && answer.outcome
     })
