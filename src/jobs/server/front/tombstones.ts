@@ -63,13 +63,17 @@ export class Tombstones {
     )
   }
 
-  refusalOf(id: string | undefined, options: QueueSendOptions): QueueRefusal | undefined {
+  /**
+   * @param isRelease The fence of a relay only keeps a child from being submitted. One that is
+   *   already stored must still be woken, or it could not clean up after its cancellation.
+   */
+  refusalOf(id: string | undefined, options: QueueSendOptions, { isRelease = false } = {}): QueueRefusal | undefined {
     if (this.#endsMs.size === 0) return undefined
     const isErased =
       this.has(id) ||
       (this.#isReused(id) && !options.headers?.[RUN_INSTANCE_HEADER]) ||
       this.wasErasedSince(id, eventMsOf(options)) ||
-      this.has(relayIn(options.headers?.[JOB_WAITER_HEADER]))
+      (!isRelease && this.has(relayIn(options.headers?.[JOB_WAITER_HEADER])))
     return isErased ? { code: 'id_taken', text: ERASED_REFUSAL } : undefined
   }
 
