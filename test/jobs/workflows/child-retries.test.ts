@@ -72,7 +72,9 @@ describe('the retry of a parent', () => {
     await fabric.settle(client.declareQueue('workflow.parent'))
     await fabric.advance(5_000)
     const spy = vi.spyOn(client, 'callWith')
-    await fabric.settle(node.workflow('order', (run) => run.waitFor('never')).ready)
+    // A child that has cleaned up is not retried, so this one ends at once.
+    const queue = { unwindCancelledJobs: false }
+    await fabric.settle(node.workflow('order', (run) => run.waitFor('never'), { queue }).ready)
     const parent = (run: WorkflowRun) =>
       Promise.all([run.child('order', 'order', null), run.step('fail', () => failsOnCue())])
     let cue = Promise.withResolvers<never>()

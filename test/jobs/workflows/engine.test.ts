@@ -1,8 +1,12 @@
-/** Tests in virtual time what the engine does about refusals, mistakes, lost races and crashes. */
+/**
+ * Tests, mostly in virtual time, what the engine does about refusals, mistakes, lost races and
+ * crashes.
+ */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { StepFailedError, WorkflowRun } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
+import { startNode } from '../../support/nodes.ts'
 import { STORED, setUp } from './sim-world.ts'
 
 const ONCE = { retries: 0 }
@@ -217,7 +221,7 @@ describe('a step that fails', () => {
     const { steps } = (await fabric.call(0, 'queue_job_history', run.queue, run.id)) as {
       steps: string[]
     }
-    const traced = steps.flatMap((text) => JSON.parse(text)).filter(({ error }) => error.stack)
+    const traced = steps.flatMap((text) => JSON.parse(text)).filter(({ error }) => error?.stack)
     expect(traced.map(({ attempt }) => attempt)).toEqual([1, 2, 3, 10])
     expect(warnings().filter((line) => line.startsWith('step'))).toHaveLength(4)
   })
@@ -297,13 +301,14 @@ describe('a rejection that nobody handles', () => {
   })
 
   it('in the work of a step is reported, and the result of the step counts', async () => {
-    const { fabric, node, start } = await setUp()
+    // The runtime reports a rejection at the end of a turn, and virtual time has no turns.
+    const node = await startNode()
     const errors: unknown[] = []
     const charge = () => [Promise.reject(new Error('no receipt')), 'charged'][1]
     node.workflow('order', (run) => run.step('charge', charge), {
       onError: (error) => errors.push(error),
     })
-    expect(await fabric.settle((await start('order')).result())).toBe('charged')
+    expect(await (await node.workflows.start('order', null)).result()).toBe('charged')
     expect(errors).toMatchObject([{ message: 'no receipt' }])
   })
 })

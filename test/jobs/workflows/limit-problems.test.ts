@@ -54,19 +54,22 @@ it('a paused limit is the one cause of the work that stops, until it is resumed'
 
 it('a node that hands the limits back forgets its pause, and its waiters go on', async () => {
   const { fabric, node, start } = await setUp({ persistenceConfig: { mode: 'memory' } }, 3)
+  fabric.partition([0], [1, 2])
+  await fabric.advance(120_000)
   await fabric.settle(node.declareQueue('mpreg.limits'))
+  await fabric.advance(1_000)
   const refusals = [{ status: 429, headers: { 'retry-after': '900' } }]
   const ask = () => refusals.length > 0 && Promise.reject(refusals.pop())
   const steps = { limit: { name: 'model' } }
   await fabric.settle(fabric.node(1).workflow('a', (run) => run.step('ask', ask), { steps }).ready)
   const codes = () => fabric.problems(1).map(({ code }) => code)
-  await fabric.stop(0)
   const runs = [await start('a', null, 1)]
   await fabric.until(() => refusals.length === 0, 120_000)
   while (runs.length < 120) runs.push(await start('a', null, 1))
   await fabric.advance(130_000)
   expect(codes()).toContain('limit_paused')
-  await fabric.start(0)
+  fabric.heal()
+  await fabric.until(() => fabric.converged(), 120_000)
   await fabric.settle(Promise.all(runs.map((run) => run.result())), 60_000)
   await fabric.advance(90_000)
   expect(codes()).not.toContain('limit_paused')

@@ -59,9 +59,10 @@ describe('a schedule', () => {
     await expect(client.workflows.schedule('oder', 'yearly', YEARLY)).rejects.toMatchObject({
       code: 'workflow_not_found',
     })
-    await expect(client.workflows.unschedule('oder', 'yearly')).rejects.toThrow(
-      "no worker has declared workflow 'oder'; did you mean 'order'?",
-    )
+    await expect(client.workflows.unschedule('oder', 'yearly')).rejects.toMatchObject({
+      code: 'workflow_not_found',
+      cause: { message: expect.stringContaining("did you mean 'order'?") },
+    })
   })
 })
 

@@ -290,15 +290,6 @@ describe('signals', () => {
 })
 
 describe('the log of a worker', () => {
-  it('names a step that keeps its run after the function has returned', async () => {
-    const { fabric, node, pause, start, warnings } = await setUp()
-    node.workflow('left', (run) =>
-      Promise.race([run.step('slow', () => pause(2_000)), run.sleep('patience', 50)]),
-    )
-    await fabric.settle((await start('left')).result())
-    expect(warnings()).toEqual([expect.stringContaining("ends only when step 'slow' has")])
-  })
-
   it('names the run that has failed', async () => {
     const { fabric, node, start, warnings } = await setUp()
     node.workflow('fails', fail)

@@ -205,7 +205,10 @@ function prunedJobPromises(): void {
       await run.job('first', mails, 'hello'),
       await run.job('second', mails, 'hello').catch(({ cause }) => cause.message),
     ])
-    expect(await (await start()).result()).toEqual([[], expect.stringContaining('Duplicate')])
+    expect(await (await start()).result()).toEqual([
+      ['traceparent', 'tracestate'],
+      expect.stringContaining('Duplicate'),
+    ])
   })
 }
 

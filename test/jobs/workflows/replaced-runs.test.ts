@@ -16,7 +16,7 @@ describe('startOrSignal', () => {
   ])('warns when it replaces a run that %s', async (_, isCancelled, warning) => {
     const { fabric, node, warnings } = await setUp()
     const fails = (run: WorkflowRun) => run.waitFor('go').finally(() => fail('broken'))
-    node.workflow('order', fails, { onError() {} })
+    node.workflow('order', fails, { queue: { keepFailedRuns: false }, onError() {} })
     const send = () =>
       fabric.settle(node.workflows.startOrSignal('order', null, { id: 'a', signal: 'x', value: 1 }))
     const run = await send()

@@ -150,7 +150,7 @@ describe('a merge of two queues of a workflow', () => {
       runs.push(await start('order', kind, 1))
     for (const run of runs.slice(0, 3)) await fabric.settle(run.signal('early', 1))
     await fabric.advance(1_000)
-    await fabric.settle(Promise.all([worker.stop(), runs[2]?.cancel()]))
+    await fabric.settle(Promise.all([worker.stop(), runs[2]?.cancel('enough', { force: true })]))
     await fabric.settle(Promise.resolve(runs[3]?.signal('early', 1)))
     fabric.heal()
     expect(await fabric.until(() => fabric.node(1).queues?.list().length === 0, 60_000)).toBe(true)
@@ -264,7 +264,7 @@ describe('a run that ends with a signal that it has not used', () => {
     const { fabric, node, warnings } = await setUp(STORED)
     const fails = (run: WorkflowRun) =>
       run.waitFor('go').then(() => Promise.reject(new Error('no')))
-    node.workflow('digest', fails, { onError() {} })
+    node.workflow('digest', fails, { queue: { keepFailedRuns: false }, onError() {} })
     const send = (signal: string, value = '') =>
       fabric.settle(node.workflows.startOrSignal('digest', null, { id: 'ada', signal, value }))
     await send('small')

@@ -15,11 +15,12 @@ async function world() {
     await call(at, 'create', null, null, false, force)
     await fabric.settle(fabric.node(at).workflows.start('a', 0, { id: `of-${at}`, tags }))
   }
-  async function divide() {
+  /** A queue that has only just been created is merged without a request. */
+  async function divide(forMs = 120_000) {
     fabric.partition([0, 2], [1])
     await fabric.advance(60_000)
     for (const at of [0, 1]) await create(at)
-    await fabric.advance(120_000)
+    await fabric.advance(forMs)
   }
   async function expectRefusals(reason: string) {
     for (const at of fabric.live)
@@ -65,15 +66,13 @@ it('rejects until a replaced queue that has returned is merged', async () => {
 })
 
 it('rejects while a queue is being merged', async () => {
-  const { call, divide, expectRefusals, fabric, list } = await world()
-  await divide()
+  const { divide, expectRefusals, fabric, list } = await world()
+  await divide(0)
   // The merge waits for the running job.
   const done = Promise.withResolvers<void>()
   fabric.node(1).consume(QUEUE, () => done.promise)
   await fabric.advance(1_000)
   fabric.heal()
-  await fabric.advance(90_000)
-  await call(2, 'merge')
   const source = () => fabric.node(1).queues?.get(QUEUE)
   expect(await fabric.until(() => source()?.moves?.isLeaving === true, 120_000)).toBe(true)
   await fabric.advance(5_000)

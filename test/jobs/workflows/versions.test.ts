@@ -288,9 +288,9 @@ describe('a run that was interrupted inside the old step', () => {
   })
 
   it('stays on the old path after a cancellation and a retry', async () => {
-    const { begin, deploy, effects, fabric } = await deployment({})
+    const { begin, deploy, effects, fabric } = await deployment()
     const { go, result, run } = await begin(OLD, 'charge-old')
-    await fabric.settle(run.cancel())
+    await fabric.settle(run.cancel('enough', { force: true }))
     await fabric.advance(10_000)
     await deploy(PATCHED)
     await fabric.settle(run.retry())
@@ -325,9 +325,9 @@ describe('patched is true', () => {
   })
 
   it('in the next generation of a run that was retried', async () => {
-    const { begin, deploy, fabric } = await deployment({})
+    const { begin, deploy, fabric } = await deployment()
     const { result, run } = await begin((run) => run.waitFor('go'))
-    await fabric.settle(run.cancel())
+    await fabric.settle(run.cancel('enough', { force: true }))
     await deploy((run, _, input) => (input ? run.patched('fix') : run.continueAsNew(1)))
     await fabric.settle(run.retry())
     expect(await result()).toBe(true)

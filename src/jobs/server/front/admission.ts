@@ -169,7 +169,8 @@ export class Admission {
     )
       return this.#refuse(send, queueRefusal('duplicate_message'))
     const refusal =
-      this.#state.tombstones.refusalOf(send.id, send.options, { isRelease }) ?? this.#state.contentRefusal(send)
+      this.#state.tombstones.refusalOf(send.id, send.options, { isRelease }) ??
+      this.#state.contentRefusal(send)
     if (refusal !== undefined) return this.#refuse(send, refusal)
     const noRoom = this.#roomRefusal(send, found)
     if (noRoom !== undefined && !this.#mayReplace(send)) return this.#refuse(send, noRoom)

@@ -67,7 +67,11 @@ export class Tombstones {
    * @param isRelease The fence of a relay only keeps a child from being submitted. One that is
    *   already stored must still be woken, or it could not clean up after its cancellation.
    */
-  refusalOf(id: string | undefined, options: QueueSendOptions, { isRelease = false } = {}): QueueRefusal | undefined {
+  refusalOf(
+    id: string | undefined,
+    options: QueueSendOptions,
+    { isRelease = false } = {},
+  ): QueueRefusal | undefined {
     if (this.#endsMs.size === 0) return undefined
     const isErased =
       this.has(id) ||

@@ -53,7 +53,9 @@ describe('slots of open runs', () => {
     }
     expect(begun).toEqual(['a', 'b'])
     fabric.heal()
-    await fabric.advance(180_000)
+    await fabric.advance(90_000)
+    await fabric.settle(fabric.call(0, 'queue_merge', 'workflow.call'))
+    await fabric.advance(90_000)
     for (const [at, id] of ids.entries()) {
       expect(begun).toEqual(ids.slice(0, Math.max(2, at + 1)))
       await fabric.settle(fabric.node(0).workflows.get('call', id).signal('go', null))
