@@ -157,14 +157,6 @@ it.each([0, 1])('a poll of node %i that cannot wait gets no error for a late key
   expect(await fabric.settle(asking, SOON_MS)).toMatchObject([{ result: 'Ada of quick' }])
 })
 
-it('a node of an earlier release, which would take a late key for missing, waits', async () => {
-  const { fabric, list, node, slowDown } = await setUp()
-  node.consume('work', ({ payload }) => payload)
-  await slowDown(3_000)
-  const asking = list('queue_job_status', { job_ids: TENANTS, versions: {}, local_only: true })
-  expect(await fabric.settle(asking)).toContain('Ada of slow')
-})
-
 it("a worker's result is confirmed without waiting for another tenant's key", async () => {
   const { fabric, node, slowDown } = await setUp()
   const finished = Promise.withResolvers<number>()

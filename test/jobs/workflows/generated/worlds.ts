@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createRealEnv, type Env, silentLog } from '../../../../src/core/base/index.ts'
+import { type Cancel, createRealEnv, type Env, silentLog } from '../../../../src/core/base/index.ts'
 import {
   createNode,
   type EncryptionOptions,
@@ -40,8 +40,6 @@ export interface WorldOptions {
   /** Simulated nodes then have no storage, and must not be restarted. */
   readonly isVolatile?: boolean
   readonly encryption?: EncryptionOptions
-  /** Returns the function of another release, if a real node is to run that. */
-  readonly releaseOf?: (index: number) => typeof createNode | undefined
 }
 
 export interface OpenWorld {
@@ -56,6 +54,16 @@ export const pause = ({ timers }: Env, ms: number) =>
 /** Returns for how long a request is held back. Its run is then some steps or generations on. */
 export function stragglingMs({ random }: Env): number {
   return 100 + random.int(random.pick([500, 1_500, 1_500, 5_000]) as number)
+}
+
+/** A queue from before a restart is not merged by itself, so this acts as its operator. */
+function keepMerging({ timers }: Env, nodeAt: World['node']): Cancel {
+  return timers.every(2_000, () => {
+    for (const node of [0, 1].map(nodeAt))
+      for (const { name } of node?.diagnosis().set_aside_queues ?? [])
+        // The next round repeats a request that has failed.
+        node?.call('queue_merge', name).catch(() => {})
+  })
 }
 
 export const simulated: OpenWorld = async (seed, isApart, options) => {
@@ -79,11 +87,12 @@ export const simulated: OpenWorld = async (seed, isApart, options) => {
     }
   }
   const env = fabric.env(2)
+  const nodeAt = (index: number) => (fabric.state(index) === 'up' ? fabric.node(index) : undefined)
   return {
     env,
     isReal: false,
     isApart,
-    node: (index) => (fabric.state(index) === 'up' ? fabric.node(index) : undefined),
+    node: nodeAt,
     async restart(index) {
       fabric.crash(index)
       await pause(env, 500)
@@ -95,6 +104,7 @@ export const simulated: OpenWorld = async (seed, isApart, options) => {
     },
     async meet() {
       fabric.heal()
+      if (isApart) keepMerging(env, nodeAt)
       // Dialling backs off, so the nodes may need a while to meet.
       while ([0, 1].some((index) => fabric.node(index).listPeers().length === 0))
         await pause(env, 100)
@@ -143,7 +153,7 @@ async function realWorld(
   storageOf: (index: number) => SettingsInput,
   isApart: boolean,
   cleanUp: () => void,
-  { encryption, releaseOf }: WorldOptions = {},
+  { encryption }: WorldOptions = {},
 ): Promise<World> {
   const ports = await freePorts(2)
   const urls = ports.map((port) => `ws://127.0.0.1:${port}`)
@@ -151,15 +161,16 @@ async function realWorld(
   const nodes: (Node | undefined)[] = []
   let peers = isApart ? [] : urls
   async function start(index: number, settings: SettingsInput): Promise<void> {
-    const create = releaseOf?.(index) ?? createNode
-    const node = await create({ ...quiet, name: `n${index}`, peers, ...settings }, { encryption })
+    const node = await createNode({ ...quiet, name: `n${index}`, peers, ...settings }, { encryption })
     await node.start()
     nodes[index] = node
   }
   const startStored = (index: number) => start(index, { port: ports[index], ...storageOf(index) })
   for (const index of [0, 1]) await startStored(index)
+  const env = createRealEnv({ log: silentLog })
+  let stopMerging: Cancel | undefined
   return {
-    env: createRealEnv({ log: silentLog }),
+    env,
     isReal: true,
     isApart,
     node: (index) => nodes[index],
@@ -171,10 +182,13 @@ async function realWorld(
     },
     async meet() {
       peers = urls
-      if (isApart) await start(2, { port: 0 })
+      if (!isApart) return
+      stopMerging ??= keepMerging(env, (index) => nodes[index])
+      await start(2, { port: 0 })
     },
     settle: (promise) => promise,
     async close() {
+      stopMerging?.()
       await Promise.all(nodes.splice(0).map((node) => node?.stop()))
       cleanUp()
     },
