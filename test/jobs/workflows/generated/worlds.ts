@@ -60,8 +60,8 @@ export function stragglingMs({ random }: Env): number {
 function keepMerging({ timers }: Env, nodeAt: World['node']): Cancel {
   return timers.every(2_000, () => {
     for (const node of [0, 1].map(nodeAt))
+      // The next round repeats a request that has failed.
       for (const { name } of node?.diagnosis().set_aside_queues ?? [])
-        // The next round repeats a request that has failed.
         node?.call('queue_merge', name).catch(() => {})
   })
 }
@@ -161,7 +161,10 @@ async function realWorld(
   const nodes: (Node | undefined)[] = []
   let peers = isApart ? [] : urls
   async function start(index: number, settings: SettingsInput): Promise<void> {
-    const node = await createNode({ ...quiet, name: `n${index}`, peers, ...settings }, { encryption })
+    const node = await createNode(
+      { ...quiet, name: `n${index}`, peers, ...settings },
+      { encryption },
+    )
     await node.start()
     nodes[index] = node
   }
