@@ -6,7 +6,7 @@ import { QueueSender } from './queue-sender.ts'
 const UNKNOWN = new CommandNotFoundError({ code: 1001, message: 'Command not found' })
 
 /** Creates a node that accepts every message except `"bad"`, and records its calls. */
-function sampleNode({ isOld = false } = {}) {
+function sampleNode({ isPython = false } = {}) {
   const calls: string[] = []
   let last = 0
   const take = (payload: unknown) => {
@@ -25,7 +25,7 @@ function sampleNode({ isOld = false } = {}) {
       ].join(' '),
     )
     if (fun === 'queue_send') return take(payloads[0])
-    if (isOld) throw UNKNOWN
+    if (isPython) throw UNKNOWN
     return payloads.map(take)
   })
   return { calls, send }
@@ -74,13 +74,13 @@ describe('messages sent to a queue in the same event loop turn', () => {
   })
 
   it('keep their order at a node that turns out to take no batches', async () => {
-    const { send } = sampleNode({ isOld: true })
+    const { send } = sampleNode({ isPython: true })
     const sends = [send('jobs', 1), send('jobs', 2), send('jobs', 3, { topic: 'last' })]
     expect(await Promise.all(sends)).toEqual(['m1', 'm2', 'm3'])
   })
 
   it('are sent individually to a node that does not support batches', async () => {
-    const { calls, send } = sampleNode({ isOld: true })
+    const { calls, send } = sampleNode({ isPython: true })
     expect(await Promise.all([send('jobs', 1), send('jobs', 2)])).toEqual(['m1', 'm2'])
     await Promise.all([send('jobs', 3), send('jobs', 4)])
     expect(calls.map((call) => call.split(' ')[0])).toEqual([

@@ -30,7 +30,7 @@ export function queryScope(value: unknown): Scope | undefined {
   return scope
 }
 
-/** Looks up a scope by name, ignoring case. Python nodes also say `cluster` for `zone`. */
+/** Looks up a scope by name, ignoring case. `cluster` is another name for `zone`. */
 export function scopeNamed(text: string): Scope | undefined {
   const word = text.toLowerCase()
   return SCOPES.find((known) => known === (word === 'cluster' ? 'zone' : word))

@@ -65,7 +65,7 @@ const names: t.RecordField<readonly string[]> = {
   },
 }
 
-/** A set of scopes, read without regard to case. Python nodes also say `cluster` for `zone`. */
+/** A set of scopes, read without regard to case. `cluster` is another name for `zone`. */
 const scopeSet: t.RecordField<readonly Scope[]> = {
   ...names,
   read(value, reading, at) {
