@@ -22,10 +22,11 @@ interface NodeProcess {
 const { process } = globalThis as { process?: NodeProcess }
 const hooks = process?.getBuiltinModule?.('async_hooks')
 /**
- * The private member in which a resource of Node.js keeps all stores. It has the second name under
- * `--no-async-context-frame`. async-context.test.ts fails if either name changes.
+ * The private member in which a resource of Node.js keeps its stores. Under
+ * `--no-async-context-frame` it has one of the later names, depending on the minor version.
+ * async-context.test.ts fails if a name changes.
  */
-const STORE_KEY = /^(?:context_frame|kAsyncLocalStorageContext)$/
+const STORE_KEY = /^(?:context_frame|kAsyncLocalStorageContext|kResourceStore)$/
 const EMPTY = /* @__PURE__ */ emptyContext()
 const kept = new Set<Storage>()
 

@@ -13,6 +13,11 @@ import { failureCode } from './outgoing-requests.ts'
 import { stopListening } from './sockets/socket-wait.ts'
 import { shadowMethod } from './wrap-method.ts'
 
+interface Spawn {
+  readonly process: ChildProcess
+  readonly error?: unknown
+}
+
 /** Further children are not measured. */
 const CHILDREN_MAX = 10_000
 /** `sha256sum` is a name, but more digits are probably an id. */
@@ -24,17 +29,18 @@ export function watchChildProcesses(watch: DriverWatch, patch: Patch): void {
   patch.onUndo(() => {
     for (const stop of running) stop()
   })
-  // The channel is published by the constructor, before the child knows its program.
-  listenTo<{ process: ChildProcess }>(patch, 'child_process', ({ process: child }) => {
+  function callerOfWork(): Caller | undefined {
     const scope = currentScope()
-    if (scope === undefined || running.size >= CHILDREN_MAX) return
-    const caller = watch.caller(scope)
-    const restore = shadowMethod(child, 'spawn', (self, args, spawn) => {
-      restore()
-      const result = spawn.apply(self, args)
-      observe(child, caller, running)
-      return result
-    })
+    return scope && running.size < CHILDREN_MAX ? watch.caller(scope) : undefined
+  }
+  listenTo<Spawn>(patch, 'tracing:child_process.spawn:end', ({ process: child }) => {
+    const caller = callerOfWork()
+    if (caller !== undefined) observe(child, caller, running)
+  })
+  listenTo<Spawn>(patch, 'tracing:child_process.spawn:error', ({ error, process: child }) => {
+    const caller = callerOfWork()
+    if (caller !== undefined)
+      beginChild(caller, child.spawnfile, { exists: false })(failureCode(error))
   })
 }
 
@@ -55,19 +61,15 @@ export function endChild(end: EndOperation, code: unknown, signal: unknown): voi
   else end(signal ? `signal ${signal}` : `exit code ${code}`)
 }
 
-/** A listener for `error` would keep an unhandled error from ending the process. */
+/** The application would see a listener, and could remove it. */
 function observe(child: ChildProcess, caller: Caller, running: Set<Cancel>): void {
   const { scope } = caller
   if (scope?.site === undefined) return
-  const end = beginChild(caller, child.spawnfile, { exists: child.pid !== undefined })
+  const end = beginChild(caller, child.spawnfile, { exists: true })
   const restore = shadowMethod(child, 'emit', (self, args, emit) => {
     const [event, detail, signal] = args
     if (event === 'exit') {
       endChild(end, detail, signal)
-      stop()
-    } else if (event === 'error' && child.pid === undefined) {
-      // The error of a child that has started is that of a message or a signal, and it runs on.
-      end(failureCode(detail))
       stop()
     }
     return emit.apply(self, args)

@@ -7,6 +7,7 @@
  */
 
 import type { ClientRequest, IncomingMessage } from 'node:http'
+import type { ClientHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import {
   type Cancel,
@@ -78,6 +79,8 @@ interface RunningRequest {
   /** It is undefined once the request has been settled before the end of its body. */
   end: EndRequest | undefined
   socket: Socket | undefined
+  /** Over HTTP/2, the socket is shared, so only the stream shows how the body is read. */
+  stream: ClientHttp2Stream | undefined
   response: IncomingMessage | undefined
   body: ResponseBody | undefined
   answer: string | undefined
@@ -107,9 +110,13 @@ const followed = new Set<RunningRequest>()
 /** The described requests of undici that have neither a socket nor an opening connection. */
 const unsent = new WeakMap<WorkScope, Set<RunningRequest>>()
 
+/** The request that undici has announced last over HTTP/2. It opens the stream right after that. */
+let awaitingStream: RunningRequest | undefined
+
 const LISTENERS = Object.entries({
   'undici:request:create': undiciBegan,
   'undici:client:sendHeaders': undiciSent,
+  'http2.client.stream.created': streamCreated,
   'undici:request:headers': undiciAnswered,
   'undici:request:trailers': ({ request }: { readonly request: object }) => end(request),
   'undici:request:error': undiciFailed,
@@ -173,6 +180,7 @@ function targetOf(host: string, path: string): { readonly host: string; readonly
 
 function undiciSent(message: { readonly request: object; readonly socket: Socket }): void {
   const known = running.get(message.request)
+  awaitingStream = isHttp2(message.socket) ? known : undefined
   if (known === undefined) return
   known.socket = message.socket
   if (known.scope !== undefined) unsent.get(known.scope)?.delete(known)
@@ -181,14 +189,27 @@ function undiciSent(message: { readonly request: object; readonly socket: Socket
     known.step?.setConnection(undefined)
 }
 
+function streamCreated({ stream }: { readonly stream: ClientHttp2Stream }): void {
+  if (awaitingStream !== undefined) awaitingStream.stream = stream
+  awaitingStream = undefined
+}
+
+function isHttp2(socket: Socket & { readonly alpnProtocol?: unknown }): boolean {
+  return socket.alpnProtocol === 'h2'
+}
+
 function undiciAnswered(message: { readonly request: object; readonly response: UndiciResponse }) {
   const { headers, statusCode } = message.response
-  const socket = running.get(message.request)?.socket
+  const { socket, stream } = running.get(message.request) ?? {}
   answered(message.request, statusCode, {
     contentType: undiciHeader(headers, 'content-type') ?? '',
     hasLength: undiciHeader(headers, 'content-length') !== undefined,
-    // While the body's reader is behind, undici leaves the bytes in the socket.
-    hasUnread: () => (socket?.readableLength ?? 0) > 0,
+    // While the body's reader is behind, undici pauses the stream or leaves the bytes in the
+    // socket.
+    hasUnread: () => stream?.isPaused() ?? (socket?.readableLength ?? 0) > 0,
+    // Bun's `fetch` passes only the addresses of its socket.
+    hidesReading:
+      socket !== undefined && (isHttp2(socket) ? !stream : socket.bytesRead === undefined),
   })
 }
 
@@ -259,6 +280,7 @@ function httpAnswered(message: { request: ClientRequest; response: IncomingMessa
     contentType: response.headers['content-type'] ?? '',
     hasLength: response.headers['content-length'] !== undefined,
     hasUnread: () => response.complete || response.readableLength > 0,
+    hidesReading: response.socket?.bytesRead === undefined,
   })
   // A small body has arrived by then, although its end is reported only once it has been read.
   setImmediate(endIfComplete)
@@ -312,6 +334,7 @@ function begin(request: { readonly method: string }, host: string, waitsFor: Req
     scope,
     caller: site?.label,
     socket: undefined,
+    stream: undefined,
     response: undefined,
     body: undefined,
     answer: undefined,
@@ -329,7 +352,7 @@ function begin(request: { readonly method: string }, host: string, waitsFor: Req
 function answered(
   request: object,
   status: number,
-  reading: Pick<BodyOptions, 'contentType' | 'hasLength' | 'hasUnread'>,
+  reading: Pick<BodyOptions, 'contentType' | 'hasLength' | 'hasUnread' | 'hidesReading'>,
 ): void {
   const known = running.get(request)
   if (known === undefined || status < 200 || !recorders.includes(known.recorder)) return
@@ -361,6 +384,7 @@ function end(request: object, failure?: string): void {
   const known = running.get(request)
   if (known === undefined) return
   running.delete(request)
+  if (awaitingStream === known) awaitingStream = undefined
   if (known.scope !== undefined) unsent.get(known.scope)?.delete(known)
   followed.delete(known)
   const { answer, body, caller, host, recorder } = known

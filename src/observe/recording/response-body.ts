@@ -28,6 +28,8 @@ export interface BodyOptions {
   readonly socket: Socket | undefined
   readonly contentType: string
   readonly hasLength: boolean
+  /** Whether nothing shows that a large body is being read. */
+  readonly hidesReading: boolean
   /** Whether bytes have arrived that the application has not taken. */
   hasUnread(): boolean
   /** Ends the request, as of this monotonic time. */
@@ -95,18 +97,10 @@ export class ResponseBody {
   }
 
   #isUnawaited(ageMs: number): boolean {
-    const { hasLength, scope, socket } = this.#options
+    const { hasLength, hidesReading, scope } = this.#options
     if (scope !== undefined && scope.site === undefined) return true
-    if (!this.#isStream && socket !== undefined && hidesReading(socket)) return true
+    if (!this.#isStream && hidesReading) return true
     const limitMs = this.#isStream && scope === undefined ? UNAWAITED_STREAM_MS : ENDLESS_MS
     return !hasLength && ageMs > limitMs
   }
-}
-
-/**
- * Whether the socket does not show that a large body is being read. HTTP/2 shares its socket, and
- * Bun's `fetch` passes only the addresses of one.
- */
-function hidesReading(socket: Socket & { readonly alpnProtocol?: unknown }): boolean {
-  return socket.alpnProtocol === 'h2' || socket.bytesRead === undefined
 }

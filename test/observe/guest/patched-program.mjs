@@ -10,10 +10,10 @@ import { Hono } from 'hono'
 import { watchSurface } from './surface.mjs'
 
 const CHANNELS = [
-  'child_process',
   'console.error',
   'http.client.request.created',
   'http.server.request.start',
+  'tracing:child_process.spawn:end',
   'tracing:fastify.request.handler:start',
   'tracing:module.require:end',
   'tracing:node-redis:command:start',

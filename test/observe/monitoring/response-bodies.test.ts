@@ -1,8 +1,10 @@
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { get, type IncomingMessage, type OutgoingHttpHeaders, type ServerResponse } from 'node:http'
+import { createSecureServer as createHttp2Server } from 'node:http2'
 import { createServer as createSecureServer } from 'node:https'
 import { type AddressInfo, connect as dial } from 'node:net'
+import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -16,14 +18,14 @@ import { collectRows, observedTable } from '../../support/observed-table.ts'
 
 type Body = AsyncIterable<unknown>
 
-const CLIENTS: Record<string, (url: string, signal: AbortSignal) => Promise<Body>> = {
+const CLIENTS = {
   fetch: async (url, signal) => (await fetch(url, { signal })).body as Body,
   async http(url, signal) {
     const request = get(url, { signal }).on('error', () => {})
     const [response] = (await once(request, 'response')) as [IncomingMessage]
     return response.on('error', () => {})
   },
-}
+} satisfies Record<string, (url: string, signal: AbortSignal) => Promise<Body>>
 const LARGE = Buffer.alloc(20_000_000)
 
 async function readAll(body: Body): Promise<void> {
@@ -35,7 +37,26 @@ async function delivered(): Promise<void> {
   for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate)
 }
 
-describe.each(Object.entries(CLIENTS))('a request with %s', (_name, send) => {
+/** Runs a server that `fetch` trusts, and with which it speaks HTTP/2. */
+async function serveHttp2() {
+  const { certPem: cert, keyPem: key } = mintCertificate({ name: 'localhost' })
+  const trusted = getCACertificates()
+  setDefaultCACertificates([cert])
+  const server = createHttp2Server({ cert, key, maxSessionMemory: 100 })
+  server.on('session', (session) => onEnd.push(() => session.destroy()))
+  const onEnd = [() => setDefaultCACertificates(trusted), () => void server.close()]
+  onTestFinished(() => {
+    for (const end of onEnd) end()
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return { server, url: `https://127.0.0.1:${(server.address() as AddressInfo).port}` }
+}
+
+describe.each([
+  ['fetch', CLIENTS.fetch, () => serve(() => {})],
+  ['fetch over HTTP/2', CLIENTS.fetch, serveHttp2],
+  ['http', CLIENTS.http, () => serve(() => {})],
+])('a request with %s', (_name, send, startServer) => {
   /** Sends a request that a virtual clock times, and lets the test answer it. */
   async function begin() {
     const env = createVirtualEnv({ seed: 1 })
@@ -46,7 +67,7 @@ describe.each(Object.entries(CLIENTS))('a request with %s', (_name, send) => {
     const open: WorkRow[] = []
     table.onInterval(({ rows }) => open.push(...rows.filter(({ cell }) => cell.level)))
     const rows = collectRows({ debugWork: () => table })
-    const { server, url } = await serve(() => {})
+    const { server, url } = await startServer()
     const stop = new AbortController()
     const sent = send(url, stop.signal)
     sent.catch(() => {})
@@ -101,7 +122,7 @@ describe.each(Object.entries(CLIENTS))('a request with %s', (_name, send) => {
   it('fails if its body breaks off', async () => {
     const { answer, outcomes, response } = await begin()
     const body = await answer('a')
-    response.destroy()
+    response.destroy(new Error('broken'))
     await expect(readAll(body)).rejects.toThrow()
     await delivered()
     expect(outcomes()).toEqual([{ count: 1, failures: 1, ms: 50 }])
@@ -128,7 +149,7 @@ describe.each(Object.entries(CLIENTS))('a request with %s', (_name, send) => {
     let chunks = 0
     const read = async () => {
       for await (const _ of body) {
-        if (++chunks === 20) response.destroy()
+        if (++chunks === 20) response.destroy(new Error('broken'))
         if (chunks >= 20) continue
         await delivered()
         await env.advance(1_000)

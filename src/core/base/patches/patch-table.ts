@@ -98,7 +98,7 @@ export const PATCHES = {
   'child-processes': {
     group: 'dependencies',
     replaces: ["process.binding('spawn_sync').spawn"],
-    also: 'It wraps `spawn` and `emit` of each child that work starts.',
+    also: 'It listens to the channel of `spawn`, and wraps `emit` of each child that work starts.',
     without: '[Child processes](measurements.md#child-processes) are not measured.',
   },
   opentelemetry: {

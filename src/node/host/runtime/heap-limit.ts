@@ -28,9 +28,13 @@ const YOUNG_SHARE = 0.1
 
 export function oldGenerationLimit(sizing: HeapSizing): number {
   const { flags, memoryBytes, reportedBytes, threadMegabytes = 0 } = sizing
-  const old = bytesOf('max-old-space-size', flags)
+  const percent = flagValue('max-old-space-size-percentage', flags)
+  // Node.js prefers the percentage if both flags are given.
+  const old =
+    MB *
+    (Math.floor((percent / 100) * (memoryBytes / MB)) || flagValue('max-old-space-size', flags))
   if (old > 0 && old < reportedBytes) return old
-  const young = SEMI_SPACES * bytesOf('max-semi-space-size', flags)
+  const young = SEMI_SPACES * MB * flagValue('max-semi-space-size', flags)
   if (young > 0 && young < reportedBytes) return reportedBytes - young
   const known = [
     threadMegabytes * MB,
@@ -41,7 +45,7 @@ export function oldGenerationLimit(sizing: HeapSizing): number {
 }
 
 /** Returns 0 if the flag is not given. The last mention counts, as it does for V8. */
-function bytesOf(flag: string, flags: string): number {
-  const mentions = flags.replaceAll('_', '-').matchAll(new RegExp(`--${flag}[= ](\\d+)`, 'g'))
-  return Number([...mentions].at(-1)?.[1] ?? 0) * MB
+function flagValue(flag: string, flags: string): number {
+  const mentions = flags.replaceAll('_', '-').matchAll(new RegExp(`--${flag}[= ]([\\d.]+)`, 'g'))
+  return Number([...mentions].at(-1)?.[1] ?? 0)
 }

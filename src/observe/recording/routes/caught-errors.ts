@@ -26,7 +26,7 @@ const LOOKS_MAX = 16
 /** Next.js and many applications log an error just before they answer with a failure. */
 export function watchLoggedErrors(patch: Patch): void {
   listenTo(patch, 'console.error', (args: unknown[]) => {
-    const error = args.findLast((one) => util.types.isNativeError(one))
+    const error = args.findLast((one) => Error.isError(one))
     const served = error && currentScope()
     if (served instanceof ServedRequest && served.state === 'waiting') served.logged = error
   })
@@ -42,7 +42,7 @@ export function watchReadStacks(patch: Patch): void {
   wrapMethod(patch, Error, 'prepareStackTrace', (self, args, prepare) => {
     const [error] = args
     // Libraries create errors without a message only to learn their caller.
-    const isThrown = util.types.isNativeError(error) && Object.hasOwn(error, 'message')
+    const isThrown = Error.isError(error) && Object.hasOwn(error, 'message')
     const served = isThrown && currentScope()
     if (served instanceof ServedRequest && served.state === 'waiting') served.logged = error
     return prepare.apply(self, args)

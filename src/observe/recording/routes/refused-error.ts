@@ -10,8 +10,6 @@ import {
   shownFrames,
 } from '../../../core/wire/index.ts'
 
-const { isNativeError } = process.getBuiltinModule('node:util').types
-
 const CHAIN_MAX = 5
 const FRAMES_MAX = 3
 const STACK_CHARACTERS_MAX = 4_000
@@ -91,5 +89,5 @@ function chainOf(thrown: unknown): Error[] {
 }
 
 function isError(value: unknown): value is Error {
-  return value instanceof Error || isNativeError(value)
+  return value instanceof Error || Error.isError(value)
 }
