@@ -1,7 +1,7 @@
 /** What a node on PostgreSQL loads. loaded-features.test.ts checks the other storages. */
 import { expect, it, onTestFinished } from 'vitest'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
-import { loadedEngines, runningCode } from './loaded-features.ts'
+import { enginesIn, loadedFiles, runningCodeIn } from './loaded-features.ts'
 
 /** The locks and shared settings in PostgreSQL, which every node with a database serves. */
 const IN_DATABASE = [
@@ -15,11 +15,9 @@ it.runIf(isPostgresNeeded)(
     const server = await createPostgresServer()
     onTestFinished(() => server.dispose())
     await server.start()
-    const loaded = await runningCode({ databaseUrl: server.url })
+    const files = await loadedFiles({ databaseUrl: server.url })
+    const loaded = runningCodeIn(files)
     expect(loaded.filter((file) => !IN_DATABASE.some((pattern) => pattern.test(file)))).toEqual([])
-    expect(await loadedEngines({ databaseUrl: server.url })).toEqual([
-      'jobs/server/engines/postgres',
-      'jobs/storage/postgres',
-    ])
+    expect(enginesIn(files)).toEqual(['jobs/server/engines/postgres', 'jobs/storage/postgres'])
   },
 )

@@ -3,25 +3,19 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { loadedEngines, runningCode } from './loaded-features.ts'
+import { enginesIn, loadedFiles, runningCode, runningCodeIn } from './loaded-features.ts'
 
 describe('a node that only runs jobs', () => {
   it('loads no running code of the cache, Raft, federation or the extras', async () => {
     expect(await runningCode({})).toEqual([])
   })
 
-  it('loads none with SQLite either', async () => {
+  it('loads none with SQLite either, and nothing of the engine for PostgreSQL', async () => {
     const dataDir = await mkdtemp(path.join(tmpdir(), 'mpreg-loaded-'))
     onTestFinished(() => rm(dataDir, { recursive: true, force: true }))
-    expect(await runningCode({ persistenceConfig: { mode: 'sqlite', dataDir } })).toEqual([])
-  })
-
-  it('loads nothing of the engine for PostgreSQL', async () => {
-    const dataDir = await mkdtemp(path.join(tmpdir(), 'mpreg-loaded-'))
-    onTestFinished(() => rm(dataDir, { recursive: true, force: true }))
-    expect(await loadedEngines({ persistenceConfig: { mode: 'sqlite', dataDir } })).toEqual([
-      'jobs/server/engines/local',
-    ])
+    const files = await loadedFiles({ persistenceConfig: { mode: 'sqlite', dataDir } })
+    expect(runningCodeIn(files)).toEqual([])
+    expect(enginesIn(files)).toEqual(['jobs/server/engines/local'])
   })
 
   it('loads none when another node of its cluster links to it', async () => {

@@ -30,7 +30,7 @@ const ALWAYS_LOADED = [
  * node's periodic work runs too, because its timers are a hundred times as fast.
  * @returns The source files that the process has loaded.
  */
-async function loadedFiles(settings: object, use = ''): Promise<string[]> {
+export async function loadedFiles(settings: object, use = ''): Promise<string[]> {
   const sources = `${pathToFileURL(root).href}/src`
   const program = `
 import { registerHooks } from 'node:module'
@@ -61,8 +61,8 @@ console.log(JSON.stringify([...loaded].flatMap((url) => url.split('${sources}/')
 /**
  * Returns the folders of the queue engines, and of their tables, from which a node has loaded code.
  */
-export async function loadedEngines(settings: object): Promise<string[]> {
-  const folders = (await loadedFiles(settings)).flatMap(
+export function enginesIn(files: readonly string[]): string[] {
+  const folders = files.flatMap(
     (file) => /^jobs\/(?:server\/engines\/\w+|storage\/postgres)(?=\/)/.exec(file) ?? [],
   )
   return [...new Set(folders)].sort()
@@ -71,8 +71,12 @@ export async function loadedEngines(settings: object): Promise<string[]> {
 /**
  * Returns the further files that a node loads of the cache, coordination, federation and extras.
  */
-export async function runningCode(settings: object, use = ''): Promise<string[]> {
-  return (await loadedFiles(settings, use))
+export function runningCodeIn(files: readonly string[]): string[] {
+  return files
     .filter((file) => /^(cache|coordination|federation|extras)\//.test(file))
     .filter((file) => !ALWAYS_LOADED.some((pattern) => pattern.test(file)))
+}
+
+export async function runningCode(settings: object, use = ''): Promise<string[]> {
+  return runningCodeIn(await loadedFiles(settings, use))
 }

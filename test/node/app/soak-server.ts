@@ -39,7 +39,7 @@ async function stop(): Promise<void> {
     kind: 'stopped',
     resources: process.getActiveResourcesInfo().filter((name) => !standing.has(name)),
   })
-  process.disconnect()
+  process.disconnect?.()
 }
 
 function answer(message: SoakAnswer): void {

@@ -22,6 +22,7 @@ import { createNode, measureDriver, type SettingsInput } from '../../../src/inde
 import { DependencyMeters } from '../../../src/observe/recording/dependency-meters.ts'
 import { watchDrivers } from '../../../src/observe/recording/drivers/watch-drivers.ts'
 import { observedTable } from '../../support/observed-table.ts'
+import { isWholeRun, sampleOf } from '../../support/sampled.ts'
 import { TcpProxy } from '../../support/tcp-proxy.ts'
 import { lacksServers, startServers, type Urls } from './servers.ts'
 
@@ -701,12 +702,12 @@ describe.skipIf(lacksServers)('drivers', () => {
     const measured = await run('measured import')
     expect(measured).toEqual({ ...plain, recorded: measured.recorded, loadedByNode: [] })
     expect(Math.min(...Object.values<number>(measured.recorded))).toBeGreaterThan(8)
-    expect(await run('import measured')).toEqual(measured)
+    if (isWholeRun) expect(await run('import measured')).toEqual(measured)
 
     const traced = await run('otel require unmeasured')
     for (const driver of ['pg', 'mysql2', 'ioredis'])
       expect(traced.spans[driver], driver).toBeGreaterThan(0)
-    for (const steps of ['otel require measured', 'measured otel require'])
+    for (const steps of sampleOf(['otel require measured', 'measured otel require']))
       expect(await run(steps), steps).toEqual({ ...traced, recorded: measured.recorded })
   }, 300_000)
 })

@@ -1,6 +1,7 @@
 /** Tests in processes of their own what becomes of the timers that work leaves behind. */
 import { execFile } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
+import { sampleOf } from '../../support/sampled.ts'
 
 const IMPORTS = `
   import { once } from 'node:events'
@@ -40,7 +41,7 @@ const lateRejection = (listens: boolean, when: string) => `
   console.log('survived')`
 
 describe('a rejection in the timer of a step', { timeout: 120_000 }, () => {
-  it.for(['step', 'run', 'stop'])("is the application's after the %s", async (when) => {
+  it.for(sampleOf(['step', 'run', 'stop']))("is the application's after the %s", async (when) => {
     const heard = await run(lateRejection(true, when))
     expect(heard).toEqual({ code: 0, stdout: 'heard flush failed\nsurvived\n', stderr: '' })
     const alone = await run(lateRejection(false, when))

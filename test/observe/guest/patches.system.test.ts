@@ -4,6 +4,7 @@ import path from 'node:path'
 import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
 import { PATCHES } from '../../../src/core/base/patches/patch-table.ts'
+import { isWholeRun, sampleOf } from '../../support/sampled.ts'
 import { installRuntime, QUIET } from '../../tooling/runtimes/installed-runtimes.ts'
 
 const PROGRAM = path.join(import.meta.dirname, 'patched-program.mjs')
@@ -35,7 +36,7 @@ const replaced = (changes: readonly string[] = []) =>
   changes.filter((change) => !change.startsWith('channel '))
 
 describe('the patches of nodes', { timeout: 180_000 }, () => {
-  it.for(['node', 'bun', 'deno'] as const)(
+  it.for(isWholeRun ? (['node', 'bun', 'deno'] as const) : (['node'] as const))(
     'are all in the registry, and leave with the last node on %s',
     async (runtime) => {
       const seen = await changesOn(runtime)
@@ -54,7 +55,7 @@ describe('the patches of nodes', { timeout: 180_000 }, () => {
     expect(seen).toMatchObject({ answers: ANSWERS, running: [] })
   })
 
-  it.for([0, 1])('can be switched off one by one (half %i)', async (half) => {
+  it.for(sampleOf([0, 1]))('can be switched off one by one (half %i)', async (half) => {
     const names = 'pg mysql2 ioredis sockets dns express hono nestjs rejections child-processes'
     const { off = [], on = [] } = Object.groupBy(names.split(' '), (_, index) =>
       index % 2 === half ? 'off' : 'on',

@@ -134,8 +134,10 @@ describe.each([
   ])(
     'is quick if a %s body is never read, even if its timeout then passes',
     async (_size, data) => {
-      const { answer, env, open, outcomes, stop } = await begin()
+      const { answer, env, open, outcomes, response, stop } = await begin()
       const body = await answer(data, { 'content-length': data.length })
+      response.end()
+      await delivered()
       await env.advance(60_000)
       stop.abort(new DOMException('too late', 'TimeoutError'))
       await delivered()
@@ -267,7 +269,8 @@ describe('a request through a proxy', () => {
       watchOutgoingRequests({ env, begin })
       const send = ${send}
       send('${url}/orders').then(() => asOwnRequest('${url}/own', () => send('${url}/own?a=1')))`
-    const env = { NODE_USE_ENV_PROXY: '1', ...variables }
+    const { NODE_COMPILE_CACHE } = process.env
+    const env = { NODE_COMPILE_CACHE, NODE_USE_ENV_PROXY: '1', ...variables }
     return (await promisify(execFile)(process.execPath, ['-e', program], { env })).stdout
   }
 

@@ -217,11 +217,7 @@ async function assemble(
 ): Promise<Node> {
   const { contract, machine, network, passiveStorage } = deps
   checkDeps(deps)
-  const substitute = substituteFor({
-    contract,
-    encryption: deps.encryption,
-    defaults: resolved.settings.defaults,
-  })
+  const substitute = substituteFor({ contract, encryption: deps.encryption })
   if (substitute !== undefined) return substitute as Node
   if (resolved.settings.development)
     [process.env, deps.environment ?? {}].forEach(refuseInProduction)

@@ -29,7 +29,6 @@ export function createProgramClient(
     env,
     {
       contract,
-      defaults: settings.defaults,
       program: isReal ? ownProgram() : undefined,
       release: host.release,
       tracer,

@@ -28,7 +28,7 @@ type Fields = Readonly<Record<string, unknown>>
 
 export function watchSockets(watch: DriverWatch, patch: Patch): void {
   const observed = new Map<unknown, ObservedSocket>()
-  const deps = {
+  const deps: ObservedSocketDeps = {
     watch,
     observed,
     expectations: new Expectations(),
