@@ -3,7 +3,6 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { inspect, isDeepStrictEqual } from 'node:util'
 import {
-  type ChatInit,
   generateText,
   InvalidToolInputError,
   isToolUIPart,
@@ -19,7 +18,16 @@ import { type AnswerOptions, serveChat } from '../../../src/ai.ts'
 import { connect, createNode, defineContract } from '../../../src/index.ts'
 import { connectWithJobs } from '../../../src/lite.ts'
 import { sampleOf } from '../../support/sampled.ts'
-import { asJson, memoryStore, openPage, type Page, QUIET, startSite, textsOf } from './chat-site.ts'
+import {
+  asJson,
+  memoryStore,
+  openPage,
+  type Page,
+  type PageInit,
+  QUIET,
+  startSite,
+  textsOf,
+} from './chat-site.ts'
 import { crashingSite } from './crashing-site.ts'
 import { NEVER, type Reply, startProvider } from './mock-provider.ts'
 import { SECRET } from './real-model.ts'
@@ -41,7 +49,7 @@ async function chatWith(
   api: Api,
   replies: Reply[],
   answer: Partial<AnswerOptions> = {},
-  init?: ChatInit<UIMessage>,
+  init?: PageInit,
 ) {
   const script = (await startProvider())(api, replies)
   const site = await startSite({ answer: { model: script.model, ...answer } })
@@ -302,7 +310,7 @@ describe('tools', () => {
       fail: counted(() => Promise.reject(new Error('no'))).tool,
     }
     const asked: string[] = []
-    const init: ChatInit<UIMessage> = {
+    const init: PageInit = {
       sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses,
       onToolCall({ toolCall: { toolCallId, toolName } }) {
         asked.push(toolName)

@@ -220,12 +220,13 @@ export async function compareAnswers(seeds: readonly number[]): Promise<Set<stri
   const covered = new Set<string>()
 
   async function compare(seed: number, limitMs: number): Promise<void> {
-    const [{ faults = [], isUsed = [], rounds = [] } = {}] = await fc.sample(plans, {
+    const samples = await fc.sample(plans, {
       // Neighbouring seeds would choose similar options.
       seed: Math.imul(seed + 1, 0x9e3779b1),
       numRuns: 1,
       plugins: [fc.unbiased()],
     })
+    const { faults, isUsed, rounds } = samples[0] ?? expect.unreachable()
     const endings = Object.keys(ENDINGS) as Plan['ending'][]
     const ending = endings[seed % endings.length] ?? 'whole'
     const isTimed = ending.endsWith('Ms')
