@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest'
-import { sampled } from '../../support/sampled.ts'
 import { fuzz } from './fuzz-run.ts'
 
 /** The seeds are fixed so that failures are reproducible. The long test uses other seeds. */
@@ -7,8 +6,8 @@ describe('hostile frames', () => {
   it.each([
     ['ws', 20261],
     ['tcp', 20262],
-  ] as const)('over %s do no harm', async (protocol, seed) => {
-    const report = await fuzz(protocol, sampled(5_000), seed)
+  ] as const)('5,000 over %s do no harm', async (protocol, seed) => {
+    const report = await fuzz(protocol, 5_000, seed)
     expect(report.unexpectedCloses).toEqual([])
     expect(report.expectedCloses).toBeGreaterThan(5)
     expect(report.neighbourFailures).toBe(0)
