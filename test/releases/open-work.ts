@@ -6,26 +6,7 @@ import { Client } from 'pg'
 import { expect } from 'vitest'
 import type * as Mpreg from '../../src/index.ts'
 import { suspended } from '../jobs/workflows/flows.ts'
-
-/** A client or a node, of any release since 0.5.0. */
-type Application = Pick<Mpreg.Client, 'workflow' | 'workflows'>
-
-interface Link {
-  readonly workflow: 'family' | 'relative'
-  readonly detached?: boolean
-  /** The parent ends without its child. */
-  readonly isLeft?: boolean
-  /** The parent waits for two children at once. */
-  readonly hasTwin?: boolean
-}
-
-interface Family {
-  readonly key: string
-  /** The descendants of this run, one for each generation. */
-  readonly links: readonly Link[]
-  /** The generation that waits for the signal `go`. This run is number 0. */
-  readonly gate: number
-}
+import { type Family, type Link, namesOfChildren, QUICK_RETURN } from './open-workflows.ts'
 
 const SAME = { workflow: 'family' } as const
 const OTHER = { workflow: 'relative' } as const
@@ -41,85 +22,15 @@ const FAMILIES: Readonly<Record<string, readonly Link[]>> = {
     { ...SAME, detached: true },
   ],
 }
-const SLEEP_MS = 2_000
 const PATIENCE_MS = 60_000
-const QUICK_RETURN = { defaultVisibilityTimeoutSeconds: 5 }
-
-/** Defines the workflows. Each step adds the id of its run and its own name to `effects`. */
-export async function workOn(application: Application, effects: string[]): Promise<void> {
-  const effect = (run: Mpreg.WorkflowRun, name: string) =>
-    run.step(name, () => void effects.push(`${run.id} ${name}`))
-
-  async function family(run: Mpreg.WorkflowRun, { gate, key, links }: Family) {
-    await effect(run, 'begin')
-    if (gate === 0) await run.waitFor('go')
-    const [link, ...others] = links
-    if (link !== undefined) {
-      const children = namesOfChildren(link).map((name, at) =>
-        run.child(
-          name,
-          link.workflow,
-          { key, links: others, gate: at === 0 ? gate - 1 : -1 } satisfies Family,
-          { id: `${run.id}.${name}`, fairKey: key, detached: link.detached },
-        ),
-      )
-      if (!link.isLeft) await Promise.all(children)
-    }
-    await effect(run, 'end')
-    return run.id
-  }
-  async function sleeper(run: Mpreg.WorkflowRun) {
-    const fromMs = await run.now('from')
-    await run.sleep('rest', SLEEP_MS)
-    await effect(run, 'wake')
-    return (await run.now('to')) - fromMs >= SLEEP_MS
-  }
-  async function account(run: Mpreg.WorkflowRun, balance: number) {
-    const { name, value } = await run.waitFor(['deposit', 'close'])
-    if (name === 'close') return balance
-    await effect(run, `book ${value}`)
-    return run.continueAsNew(balance + Number(value))
-  }
-  async function draft(run: Mpreg.WorkflowRun, cleanupWaits: boolean) {
-    await effect(run, 'begin')
-    try {
-      return await run.waitFor('go')
-    } finally {
-      await run.shield(async (own) => {
-        await effect(own, 'tidy')
-        if (cleanupWaits) await own.waitFor('tidied')
-        await effect(own, 'end')
-      })
-    }
-  }
-  const printer = (run: Mpreg.WorkflowRun, queue: string) => run.job('print', queue, 'of a run')
-
-  const options = { queue: QUICK_RETURN, onError() {} }
-  const limited = { ...options, queue: { ...QUICK_RETURN, maxOpenPerKey: 1 } }
-  const workers = [
-    application.workflow('family', family, limited),
-    application.workflow('relative', family, limited),
-    application.workflow('sleeper', sleeper, options),
-    application.workflow('account', account, options),
-    application.workflow('draft', draft, { ...options, cancellation: 'unwind' }),
-    application.workflow('printer', printer, options),
-  ]
-  await Promise.all(workers.map(({ ready }) => ready))
-}
-
-function namesOfChildren({ hasTwin }: Link): string[] {
-  return hasTwin ? ['child', 'twin'] : ['child']
-}
 
 export interface Scene {
   /** It starts and signals the runs. */
   readonly client: Mpreg.Client
-  /** The list that the workers add to. */
+  /** The effects that the workers have recorded so far. */
   readonly effects: readonly string[]
   /** With it, some signals are sent in transactions. */
   readonly databaseUrl: string | undefined
-  /** Whether the operator calls `queue_job_admit` for a child that is held behind its sibling. */
-  readonly admitsTwins?: boolean
 }
 
 /** What a piece of work must have come to once it is finished. */
@@ -131,13 +42,13 @@ interface Promised {
   readonly orders?: readonly (readonly [string, string])[]
 }
 
-/** Lets the work go on. The client may be of another release than the one that began it. */
+/** Lets the work go on. */
 type Finish = (scene: Scene) => Promise<Promised>
 
 /**
  * Begins one piece of each kind, and resolves once all of them are waiting.
  * @param name The prefix of all ids and keys.
- * @param consumer It handles some jobs, which stay in flight until the work is finished.
+ @param consumer It handles some jobs, which stay in flight until the work is finished.
  * @returns The function that finishes the work and checks it.
  */
 export async function leaveWorkOpen(name: string, before: Scene, consumer: Mpreg.Client) {
@@ -186,8 +97,8 @@ async function endOf(
   })
 }
 
-async function untilEffect({ effects }: Scene, effect: string): Promise<void> {
-  await expect.poll(() => effects.includes(effect), { message: effect, interval: 100 }).toBe(true)
+async function untilEffect(scene: Scene, effect: string): Promise<void> {
+  await expect.poll(() => scene.effects.includes(effect), { message: effect, interval: 100 }).toBe(true)
 }
 
 /** Waits until a run has had this effect, and is suspended. */
@@ -210,9 +121,7 @@ async function openFamily(scene: Scene, family: Family): Promise<Finish> {
     namesOfChildren(link).map((name) => [link.workflow, `${idAt(depth)}.${name}`] as const),
   )
   const runs = [['family', key] as const, ['family', next] as const, ...children]
-  return async ({ admitsTwins, client }) => {
-    if (admitsTwins && links[0]?.hasTwin && gate > 0)
-      await client.call('queue_job_admit', 'workflow.family', `${key}.twin`)
+  return async ({ client }) => {
     expect(await client.workflows.get(workflowAt(gate), idAt(gate)).signal('go', null)).toBe(true)
     return {
       ends: runs.map(([workflow, id]) => [workflow, id, id]),

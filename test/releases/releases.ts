@@ -1,22 +1,12 @@
-/** The earlier releases that this one works with. Each is built from its commit in git history. */
+/** The last release, which is taken from its commit in git history. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, symlinkSync } from 'node:fs'
 import path from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { root } from '../../scripts/bootstrap.mjs'
 
-const COMMITS: Readonly<Record<string, string>> = {
-  '0.8.0': '08637dd7e3a133c65a227e3f894eca36de4d3ff1',
-}
-
-/** The versions, oldest first. */
-export const RELEASES: readonly string[] = Object.keys(COMMITS)
-export const LAST_RELEASE = RELEASES.at(-1) ?? ''
-
-export function releasesSince(version: string): string[] {
-  return RELEASES.slice(RELEASES.indexOf(version))
-}
+export const LAST_RELEASE = '0.8.0'
+const LAST_COMMIT = '08637dd7e3a133c65a227e3f894eca36de4d3ff1'
 
 export interface Release {
   readonly version: string
@@ -28,7 +18,8 @@ export interface Release {
 
 /**
  * Returns the package of a release, and builds it on first use. It lies below the dependencies of
- * this checkout, so it needs no network and is kept for the next run.
+ * this checkout, so it needs no network and is kept for the next run. A build takes half a minute of
+ * processor time, so prefer {@link checkOutRelease} where the sources will do.
  */
 export function buildRelease(version: string): Release {
   const commit = commitOf(version)
@@ -48,16 +39,6 @@ export function buildRelease(version: string): Release {
   }
 }
 
-/** Lets timers run between the builds, because a worker that stays silent is taken to hang. */
-export async function buildAllReleases(): Promise<Release[]> {
-  const releases: Release[] = []
-  for (const version of RELEASES) {
-    releases.push(buildRelease(version))
-    await sleep(1)
-  }
-  return releases
-}
-
 /**
  * Puts the sources of a release into an empty folder, with the dependencies of this checkout. The
  * folder must not be below `node_modules`, where Node.js strips no types.
@@ -67,10 +48,9 @@ export function checkOutRelease(version: string, into: string): void {
   symlinkSync(path.join(root, 'node_modules'), path.join(into, 'node_modules'), 'junction')
 }
 
-export function commitOf(version: string): string {
-  const commit = COMMITS[version]
-  if (commit === undefined) throw new Error(`there is no release ${version}`)
-  return commit
+function commitOf(version: string): string {
+  if (version !== LAST_RELEASE) throw new Error(`${version} is not the last release`)
+  return LAST_COMMIT
 }
 
 /** Uses an index of its own, so the index and the work tree of the repository stay untouched. */

@@ -1,184 +1,114 @@
-/**
- * docs/deploy/upgrading.md promises that this release can open what the last release stored, and
- * that the last release can then open it again. The test therefore replaces one node twice on the
- * same storage, killing it each time.
- */
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+/** This release opens what each release has stored, and finishes its open work. */
+import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterEach, expect, it, vi } from 'vitest'
-import { type Client, connect } from '../../src/client-node.ts'
-import type { SettingsInput } from '../../src/node/app/index.ts'
-import { freePorts } from '../../src/tools/testing/free-ports.ts'
+import { gunzipSync } from 'node:zlib'
+import { Client as PostgresClient } from 'pg'
+import { expect, it, onTestFinished } from 'vitest'
+import { type Client, connect, type ServerMethods, type SettingsInput } from '../../src/index.ts'
 import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres-server.ts'
-import { type Actor, startActor } from '../support/actor.ts'
-import { buildRelease, LAST_RELEASE } from './releases.ts'
-import { PRESENT } from './rolling-upgrade.ts'
+import { inPostgres, inSqlite, startNode } from '../support/nodes.ts'
+import { sampleOf } from '../support/sampled.ts'
+import { CACHE_KEY, defineWorkflows, holds, SETTINGS, TEXT } from './stored-work.ts'
 
-const LAST = buildRelease(LAST_RELEASE).module('index.js')
-const ends: (() => unknown)[] = []
+const FOLDER = join(import.meta.dirname, 'stored')
 
-afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end()
-})
+const filesOf = (pattern: string) => globSync(pattern, { cwd: FOLDER }).sort()
+const contentOf = (file: string) => gunzipSync(readFileSync(join(FOLDER, file)))
 
-type Queued = readonly { readonly message_id: string; readonly payload: unknown }[]
+async function runSql(connectionString: string, sql: string): Promise<void> {
+  const database = new PostgresClient({ connectionString })
+  await database.connect()
+  await database.query(sql).finally(() => database.end())
+}
 
-const keys = ['users:1:v1.0.0', `users:${'long'.repeat(200)}:v1.0.0`]
-
-/** Stores a sample of everything that a node keeps. */
-async function store(client: Client): Promise<void> {
-  await client.call('queue_create', 'orders', { queue_type: 'priority', max_retries: 0 })
-  await client.call('queue_create', 'plain', { enable_deduplication: true })
-  for (let no = 0; no < 40; no++) await client.call('queue_send', 'orders', { no, text: 'ä€𝄞' })
-  await client.call('queue_send', 'plain', 'now')
-  await sendWith(client, { delay_seconds: 3_600 }, 'later')
-  await client.callWith(
-    { kwargs: { time_zone: 'Europe/Berlin' } },
-    'queue_schedule',
-    'plain',
-    'daily',
-    '0 9 * * 1-5',
-    'report',
-  )
-  await client.call('queue_route_topic', 'news.#', 'plain')
-  const [refused, done] = (await client.call('queue_receive', 'orders', 2)) as Queued
-  await client.callWith({ kwargs: { requeue: false } }, 'queue_nack', 'orders', refused?.message_id)
-  await client.call('queue_ack', 'orders', done?.message_id)
-  await client.call('queue_pause', 'orders')
-  for (const key of keys) await client.cache.put(key, { key }, { ttlSeconds: 3_600 })
-  await client.call('namespace_policy_apply', {
-    rules: [{ namespace: 'svc.private', visibility: ['old'] }],
-    enabled: true,
+async function checkQueues(client: Client): Promise<void> {
+  const payloads = async (fun: string) =>
+    ((await client.call(fun, 'mails', 10)) as { payload: unknown }[]).map(({ payload }) => payload)
+  expect(await client.call('queue_info', 'mails')).toMatchObject({ paused: true })
+  expect(await payloads('queue_dead_letters')).toEqual([{ no: 0, text: TEXT }])
+  await client.queues.resume('mails')
+  expect(await payloads('queue_receive')).toEqual([2, 3, 4].map((no) => ({ no, text: TEXT })))
+  expect(await client.call('queue_info', 'reports')).toMatchObject({
+    schedules: [{ name: 'daily', cron: '0 9 * * 1-5', time_zone: 'Europe/Berlin' }],
   })
 }
 
-const sendWith = (client: Client, options: object, payload: unknown) =>
-  client.callWith({ kwargs: { options } }, 'queue_send', 'plain', payload)
-
-/** Reads all of the stored data, as applications see it. */
-async function contents(client: Client) {
-  const payloads = async (fun: string, queue: string) =>
-    // The delayed message is only counted, at the end, because some releases do not list it after a
-    // restart.
-    ((await client.call(fun, queue, 1_000)) as Queued)
-      .map(({ payload }) => payload)
-      .filter((payload) => payload !== 'later')
-  const info = async (queue: string) => {
-    const { paused, schedules, topic_routes } = (await client.call('queue_info', queue)) as Record<
-      string,
-      unknown
-    >
-    return { paused, schedules, topic_routes }
-  }
-  const { rules } = (await client.call('namespace_policy_export')) as { rules: unknown }
-  return {
-    orders: [await info('orders'), await payloads('queue_peek', 'orders')],
-    plain: [await info('plain'), await payloads('queue_peek', 'plain')],
-    dead: await payloads('queue_dead_letters', 'orders'),
-    cache: await Promise.all(keys.map((key) => client.cache.get(key))),
-    rules,
-  }
+async function checkJobs(client: Client): Promise<void> {
+  expect((await client.job('squares', 'blocked').status()).state).toBe('blocked')
+  client.consume<number>('squares', ({ payload }) => payload ** 2)
+  expect(await client.job('squares', 'blocked').result()).toBe(16)
+  expect(await client.job('squares', 'first').result()).toBe(9)
+  const ordered: unknown[] = []
+  client.consume('ordered', ({ payload }) => void ordered.push(payload), { concurrency: 5 })
+  await expect.poll(() => ordered).toEqual([0, 1, 2, 3, 4])
 }
 
-interface Stored {
-  readonly settings: SettingsInput
-  /** Writes and reads data that only this kind of storage keeps. */
-  readonly more?: (client: Client, round: number) => Promise<unknown>
-}
-
-function sqlite(port: number): Stored {
-  const folder = mkdtempSync(join(tmpdir(), 'mpreg-stored-'))
-  ends.push(() => rmSync(folder, { recursive: true }))
-  let token = 0
-  return {
-    settings: {
-      port,
-      coordinationMembers: [`ws://127.0.0.1:${port}`],
-      enableLedger: true,
-      persistenceConfig: { mode: 'sqlite', dataDir: folder },
-    },
-    async more(client, round) {
-      const { coordination } = client
-      // The group must elect its leader first.
-      const lock = await vi.waitFor(() => coordination.lock('nightly'), { timeout: 60_000 })
-      expect(lock.token).toBeGreaterThan(token)
-      token = lock.token
-      await lock.release()
-      if (round === 0) for (const name of ['a', 'b']) await coordination.set(name, { name })
-      const { public_key } = (await client.call('ledger_status')) as { public_key: string }
-      return [(await coordination.list('')).map(({ key, value }) => [key, value]), public_key]
-    },
+async function checkRuns(client: Client & ServerMethods, file: string): Promise<void> {
+  const steps = await defineWorkflows(client, file, true)
+  const run = (workflow: string, id: string) => client.workflows.get(workflow, id)
+  const cancelled = { state: 'cancelled' }
+  await client.queues.resume('workflow.approval')
+  for (const id of ['waiting', 'not-begun']) await run('approval', id).signal('go', id)
+  expect(await run('approval', 'waiting').result()).toEqual(['stored', 'waiting', 'read'])
+  expect(await run('approval', 'not-begun').result()).toEqual(['read', 'not-begun', 'read'])
+  expect(await run('approval', 'unwanted').cancel()).toBe(true)
+  await expect.poll(() => run('approval', 'unwanted').status()).toMatchObject(cancelled)
+  expect(await run('broken', 'failed').retry()).toBe(true)
+  expect(await run('broken', 'failed').result()).toEqual(['stored', 'mended'])
+  if (holds(file, 'children')) {
+    await run('approval', 'child').signal('go', 'on')
+    expect(await run('parent', 'parent').result()).toEqual(['stored', 'on', 'read'])
   }
+  if (holds(file, 'events')) {
+    await client.events.send('paid', { order: 1 })
+    expect(await run('order', 'placed~1').result()).toEqual({ order: 1 })
+  }
+  if (holds(file, 'match')) {
+    await client.events.send('left', { user: 'user-2' })
+    await expect.poll(() => run('order', 'placed~2').status()).toMatchObject(cancelled)
+  }
+  // Only the run that had not begun executes its first step here.
+  expect(steps.filter((step) => step === 'before')).toHaveLength(1)
 }
 
-async function postgres(): Promise<Stored> {
+async function checkWork(file: string, storage: SettingsInput): Promise<Client> {
+  const client = await connect((await startNode({ ...SETTINGS, ...storage })).url)
+  onTestFinished(() => client.close())
+  await checkQueues(client)
+  if (holds(file, 'jobs')) await checkJobs(client)
+  if (holds(file, 'runs')) await checkRuns(client, file)
+  return client
+}
+
+it.for(filesOf('*.sqlite.gz'))('opens %s whole', async (file) => {
+  const storage = await inSqlite()
+  writeFileSync(join(`${storage.persistenceConfig?.dataDir}`, 'mpreg.sqlite'), contentOf(file))
+  const client = await checkWork(file, storage)
+  expect(await client.cache.get(CACHE_KEY)).toBe(TEXT)
+})
+
+it.runIf(isPostgresNeeded).for(sampleOf(filesOf('*.sql.gz')))('opens %s whole', async (file) => {
+  const storage = await inPostgres()
+  await runSql(`${storage.databaseUrl}`, contentOf(file).toString())
+  await checkWork(file, storage)
+})
+
+it.runIf(isPostgresNeeded)('gives a role the same rights on the new table of tags as on jobs', async () => {
   const server = await createPostgresServer()
-  ends.push(() => server.dispose())
+  onTestFinished(() => server.dispose())
   await server.start()
-  return { settings: { persistenceConfig: { mode: 'postgres', postgresUrl: server.url } } }
-}
-
-it(`a SQLite file${isPostgresNeeded ? ' and a PostgreSQL database' : ''} of the last release opens whole, and the last release opens it again`, async () => {
-  const storages = [sqlite(...((await freePorts(1)) as [number]))]
-  if (isPostgresNeeded) storages.push(await postgres())
-  let actor: Actor | undefined
-  ends.push(() => actor?.end())
-
-  /** Runs one process with a node for each storage, and kills it when the work is done. */
-  async function run<T>(
-    release: string,
-    work: (client: Client, more: () => Promise<unknown>, index: number) => Promise<T>,
-    round: number,
-  ): Promise<T[]> {
-    actor = await startActor(release)
-    const results: T[] = []
-    for (const [index, { more, settings }] of storages.entries()) {
-      await actor.start({
-        name: 'oak',
-        clusterId: 'kept',
-        logLevel: 'CRITICAL',
-        monitoringEnabled: false,
-        enableDefaultQueue: true,
-        enableDefaultCache: true,
-        ...settings,
-      })
-      const client = await connect(actor.url)
-      results.push(await work(client, async () => more?.(client, round), index))
-      await client.close()
-    }
-    await actor.end('SIGKILL')
-    return results
-  }
-
-  const stored = await run(
-    LAST,
-    async (client, more) => {
-      await store(client)
-      return [await contents(client), await more()]
-    },
-    0,
+  await runSql(server.url, contentOf('0.6.0.sql.gz').toString())
+  await runSql(
+    server.url,
+    `CREATE ROLE "the app"; CREATE ROLE reader; GRANT USAGE ON SCHEMA mpreg TO PUBLIC;
+    GRANT SELECT ON mpreg.job TO PUBLIC;
+    GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA mpreg TO "the app"`,
   )
-  const changed = await run(
-    PRESENT,
-    async (client, more, index) => {
-      expect([await contents(client), await more()]).toEqual(stored[index])
-      await client.send('plain', 'new', { messageId: 'mine' })
-      await client.cache.put(keys[0] as string, 'new', { ttlSeconds: 3_600 })
-      const now = await contents(client)
-      expect(now.plain[1]).toEqual(['now', 'new'])
-      return now
-    },
-    1,
-  )
-  await run(
-    LAST,
-    async (client, more, index) => {
-      expect([await contents(client), await more()]).toEqual([changed[index], stored[index]?.[1]])
-      await client.call('queue_resume', 'orders')
-      expect(await client.call('queue_receive', 'orders', 100)).toHaveLength(38)
-      expect(await client.call('queue_purge', 'plain')).toMatchObject({ purged: 3 })
-    },
-    2,
+  const node = await startNode({ ...SETTINGS, databaseUrl: server.url })
+  await node.submit('squares', 0, { tags: { tenant: 'acme' } })
+  await runSql(server.url, 'SET ROLE "the app"; DELETE FROM mpreg.job_tag WHERE false')
+  await runSql(server.url, 'SET ROLE reader; SELECT FROM mpreg.job_tag')
+  await expect(runSql(server.url, 'SET ROLE reader; DELETE FROM mpreg.job_tag')).rejects.toThrow(
+    'permission denied',
   )
 })
