@@ -98,7 +98,9 @@ async function endOf(
 }
 
 async function untilEffect(scene: Scene, effect: string): Promise<void> {
-  await expect.poll(() => scene.effects.includes(effect), { message: effect, interval: 100 }).toBe(true)
+  await expect
+    .poll(() => scene.effects.includes(effect), { message: effect, interval: 100 })
+    .toBe(true)
 }
 
 /** Waits until a run has had this effect, and is suspended. */

@@ -22,7 +22,10 @@ const SLEEP_MS = 2_000
 export const QUICK_RETURN = { defaultVisibilityTimeoutSeconds: 5 }
 
 /** Defines the workflows. Each step gives the id of its run and its own name to `record`. */
-export async function workOn(application: Mpreg.Node, record: (effect: string) => void): Promise<void> {
+export async function workOn(
+  application: Mpreg.Node,
+  record: (effect: string) => void,
+): Promise<void> {
   const effect = (run: Mpreg.WorkflowRun, name: string) =>
     run.step(name, () => record(`${run.id} ${name}`))
 
@@ -86,4 +89,3 @@ export async function workOn(application: Mpreg.Node, record: (effect: string) =
 export function namesOfChildren({ hasTwin }: Link): string[] {
   return hasTwin ? ['child', 'twin'] : ['child']
 }
-

@@ -18,8 +18,8 @@ export interface Release {
 
 /**
  * Returns the package of a release, and builds it on first use. It lies below the dependencies of
- * this checkout, so it needs no network and is kept for the next run. A build takes half a minute of
- * processor time, so prefer {@link checkOutRelease} where the sources will do.
+ * this checkout, so it needs no network and is kept for the next run. A build takes half a minute
+ * of processor time, so prefer {@link checkOutRelease} where the sources will do.
  */
 export function buildRelease(version: string): Release {
   const commit = commitOf(version)

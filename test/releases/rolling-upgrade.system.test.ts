@@ -1,4 +1,5 @@
 /** Replaces three busy nodes of the last release, one at a time. */
+
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -6,9 +7,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { createRealEnv, silentLog } from '../../src/core/base/index.ts'
 import { type Client, connect, connectCluster, type SettingsInput } from '../../src/index.ts'
 import { freePorts } from '../../src/tools/testing/index.ts'
 import { STORAGES } from '../support/nodes.ts'
+import { sampleOf } from '../support/sampled.ts'
 import type { Deployment } from './application.ts'
 import { leaveWorkOpen, type Scene } from './open-work.ts'
 import { checkOutRelease, LAST_RELEASE } from './releases.ts'
@@ -81,7 +84,10 @@ it.for(STORAGES)(
             peers: urls.toSpliced(at, 1),
             coordinationMembers: urls,
             enableDefaultQueue: true,
-            persistenceConfig: { mode: 'sqlite', dataDir: join(`${persistenceConfig?.dataDir}`, name) },
+            persistenceConfig: {
+              mode: 'sqlite',
+              dataDir: join(`${persistenceConfig?.dataDir}`, name),
+            },
           }
       const settings: SettingsInput = {
         name,
@@ -116,17 +122,21 @@ it.for(STORAGES)(
 
     /** The consumer's node is replaced while it has jobs in flight. */
     async function leaveOpen(name: string, at: number) {
-      const consumer = await connect(urls[at] as string)
+      const consumer = await connect({
+        url: urls[at] as string,
+        env: createRealEnv({ log: silentLog }),
+      })
       onTestFinished(() => consumer.close())
       return leaveWorkOpen(name, scene, consumer)
     }
     const finishAll = await leaveOpen('whole', 0)
     for (const at of UPGRADE_ORDER) {
-      const finishStage = await leaveOpen(`stage${at}`, at)
+      const hasOwnWork = sampleOf(UPGRADE_ORDER).includes(at)
+      const finishStage = hasOwnWork ? await leaveOpen(`stage${at}`, at) : undefined
       await Promise.all(traffic.map(({ ask }) => ask('round')))
       await nodes[at]?.stop()
       nodes[at] = await deploy(at, NEW, NAMES.length - 1)
-      await finishStage(scene)
+      await finishStage?.(scene)
     }
     await finishAll(scene)
 
@@ -138,9 +148,10 @@ it.for(STORAGES)(
       expect(cancelled.length).toBeGreaterThan(UPGRADE_ORDER.length)
       await expect.poll(() => [...new Set(effects).difference(new Set(scene.effects))]).toEqual([])
       for (const order of cancelled) {
-        const runs = async () =>
-          (await cluster.workflows.list({ workflow: 'order', eventKey: order })).runs
-        await expect.poll(runs, { message: order }).toMatchObject([{ state: 'cancelled' }])
+        const run = cluster.workflows.get('order', `placed~${order}`)
+        await expect
+          .poll(() => run.status(), { message: order })
+          .toMatchObject({ state: 'cancelled' })
       }
     }
     // A message may be delivered twice, but a step of a run that no crash has hit runs once.

@@ -12,7 +12,7 @@ import { pathToFileURL } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import type * as Mpreg from '../../src/index.ts'
 import { createPostgresServer } from '../node/storage/postgres-server.ts'
-import { CACHE_KEY, KEPT_SECONDS, defineWorkflows, holds, SETTINGS, TEXT } from './stored-work.ts'
+import { CACHE_KEY, defineWorkflows, holds, KEPT_SECONDS, SETTINGS, TEXT } from './stored-work.ts'
 
 const [checkout = '', name = '', more = '{}'] = process.argv.slice(2)
 const entry = pathToFileURL(resolve(checkout, 'src', 'index.ts')).href
@@ -68,7 +68,10 @@ async function storeRuns(client: Mpreg.Client & Mpreg.ServerMethods): Promise<vo
 async function store(storage: Mpreg.SettingsInput): Promise<void> {
   const node = await createNode({ ...SETTINGS, ...given, ...storage })
   await node.start()
-  const client = await connect({ url: node.url, ...(given.defaults && { defaults: given.defaults }) })
+  const client = await connect({
+    url: node.url,
+    ...(given.defaults && { defaults: given.defaults }),
+  })
   await storeQueues(client)
   await client.cache.put(CACHE_KEY, TEXT, { ttlSeconds: KEPT_SECONDS })
   if (holds(name, 'jobs')) await storeJobs(client)

@@ -22,12 +22,11 @@ async function runSql(connectionString: string, sql: string): Promise<void> {
 }
 
 async function checkQueues(client: Client): Promise<void> {
-  const payloads = async (fun: string) =>
-    ((await client.call(fun, 'mails', 10)) as { payload: unknown }[]).map(({ payload }) => payload)
   expect(await client.call('queue_info', 'mails')).toMatchObject({ paused: true })
-  expect(await payloads('queue_dead_letters')).toEqual([{ no: 0, text: TEXT }])
+  const sent = [0, 1, 2, 3, 4].map((no) => ({ payload: { no, text: TEXT } }))
+  expect(await client.call('queue_dead_letters', 'mails', 10)).toMatchObject([{ message: sent[0] }])
   await client.queues.resume('mails')
-  expect(await payloads('queue_receive')).toEqual([2, 3, 4].map((no) => ({ no, text: TEXT })))
+  expect(await client.call('queue_receive', 'mails', 10)).toMatchObject(sent.slice(2))
   expect(await client.call('queue_info', 'reports')).toMatchObject({
     schedules: [{ name: 'daily', cron: '0 9 * * 1-5', time_zone: 'Europe/Berlin' }],
   })
@@ -93,22 +92,25 @@ it.runIf(isPostgresNeeded).for(sampleOf(filesOf('*.sql.gz')))('opens %s whole', 
   await checkWork(file, storage)
 })
 
-it.runIf(isPostgresNeeded)('gives a role the same rights on the new table of tags as on jobs', async () => {
-  const server = await createPostgresServer()
-  onTestFinished(() => server.dispose())
-  await server.start()
-  await runSql(server.url, contentOf('0.6.0.sql.gz').toString())
-  await runSql(
-    server.url,
-    `CREATE ROLE "the app"; CREATE ROLE reader; GRANT USAGE ON SCHEMA mpreg TO PUBLIC;
+it.runIf(isPostgresNeeded)(
+  'gives a role the same rights on the new table of tags as on jobs',
+  async () => {
+    const server = await createPostgresServer()
+    onTestFinished(() => server.dispose())
+    await server.start()
+    await runSql(server.url, contentOf('0.6.0.sql.gz').toString())
+    await runSql(
+      server.url,
+      `CREATE ROLE "the app"; CREATE ROLE reader; GRANT USAGE ON SCHEMA mpreg TO PUBLIC;
     GRANT SELECT ON mpreg.job TO PUBLIC;
     GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA mpreg TO "the app"`,
-  )
-  const node = await startNode({ ...SETTINGS, databaseUrl: server.url })
-  await node.submit('squares', 0, { tags: { tenant: 'acme' } })
-  await runSql(server.url, 'SET ROLE "the app"; DELETE FROM mpreg.job_tag WHERE false')
-  await runSql(server.url, 'SET ROLE reader; SELECT FROM mpreg.job_tag')
-  await expect(runSql(server.url, 'SET ROLE reader; DELETE FROM mpreg.job_tag')).rejects.toThrow(
-    'permission denied',
-  )
-})
+    )
+    const node = await startNode({ ...SETTINGS, databaseUrl: server.url })
+    await node.submit('squares', 0, { tags: { tenant: 'acme' } })
+    await runSql(server.url, 'SET ROLE "the app"; DELETE FROM mpreg.job_tag WHERE false')
+    await runSql(server.url, 'SET ROLE reader; SELECT FROM mpreg.job_tag')
+    await expect(runSql(server.url, 'SET ROLE reader; DELETE FROM mpreg.job_tag')).rejects.toThrow(
+      'permission denied',
+    )
+  },
+)

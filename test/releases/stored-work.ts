@@ -1,6 +1,6 @@
 /**
- * What the files in `stored` hold, and the workflows of their runs. Whatever can expire is kept for ten
- * years.
+ * What the files in `stored` hold, and the workflows of their runs. Whatever can expire is kept for
+ * ten years.
  */
 import type * as Mpreg from '../../src/index.ts'
 

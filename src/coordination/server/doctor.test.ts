@@ -2,8 +2,10 @@ import { describe, expect, it } from 'vitest'
 import { type Examination, faults } from '../../core/telemetry/index.ts'
 import { type CoordinationFacts, type CoordinationNodeFacts, raftDoctor } from './doctor.ts'
 
+type GivenFacts = Partial<CoordinationFacts> & Pick<CoordinationFacts, 'missing'>
+
 interface Case {
-  readonly members: readonly CoordinationFacts[]
+  readonly members: readonly GivenFacts[]
   readonly finds: readonly string[]
 }
 
@@ -100,14 +102,14 @@ const NOW = 1_000
 
 /** @param lostSeconds How long ago node a lost its link to b. */
 function examined(
-  members: readonly CoordinationFacts[],
+  members: readonly GivenFacts[],
   lostSeconds?: number,
 ): ReturnType<typeof raftDoctor.examine> {
   const nodes = members.map((coordination, index) => ({
     node_id: `n${index}`,
     cluster_id: 'alpha',
     wall_clock: NOW,
-    coordination,
+    coordination: { members: [], elections: 0, ...coordination },
   }))
   const link = { last_disconnect_at: lostSeconds === undefined ? null : NOW - lostSeconds }
   const sightings = new Map([['n1', [{ by: nodes[0], peer: { link } }]]])

@@ -7,7 +7,7 @@
 export interface SubstitutedNode {
   readonly contract?: unknown
   readonly encryption?: unknown
-  readonly defaults?: string | null | undefined
+  readonly defaults?: unknown
   /** The application's function that defines its workflows, if the node would have called it. */
   readonly setup?: ((node: never) => unknown) | undefined
 }

@@ -74,9 +74,9 @@ const CALLS: ReadonlySet<ResponseKind> = new Set<ResponseKind>([
 ])
 
 /** Rejects a request with an error of its own. That of a call gets the id of its trace. */
-export function failRequest(pending: Pending, error: unknown, printsTraceId: boolean): void {
+export function failRequest(pending: Pending, error: unknown): void {
   const { kind, traceKey, u } = pending
-  pending.reject(CALLS.has(kind) ? withTraceId(error, traceKey ?? u, printsTraceId) : error)
+  pending.reject(CALLS.has(kind) ? withTraceId(error, traceKey ?? u) : error)
 }
 
 /** Returns whether an unanswered request may have been executed. */

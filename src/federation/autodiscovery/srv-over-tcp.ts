@@ -38,7 +38,7 @@ export function srvOverTcp(
       socket.write(streamEncode({ ...question, questions: [...question.questions] })),
     )
     let received = Buffer.alloc(0)
-    socket.on('data', (data) => {
+    socket.on('data', (data: Buffer) => {
       received = Buffer.concat([received, data])
       if (received.length < 2 || received.length < 2 + received.readUInt16BE(0)) return
       socket.destroy()

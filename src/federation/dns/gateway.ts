@@ -167,7 +167,7 @@ function serveConnection(socket: Socket, reply: (message: Buffer) => Buffer | un
 
   socket.setTimeout(IDLE_MS, () => socket.destroy())
   socket.on('error', () => {})
-  socket.on('data', (data) => {
+  socket.on('data', (data: Buffer<ArrayBuffer>) => {
     rest = rest.length === 0 ? data : Buffer.concat([rest, data])
     if (!socket.isPaused()) answerAll()
   })

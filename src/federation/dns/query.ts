@@ -125,7 +125,7 @@ function overTcp(question: Buffer, host: string, port: number, timeoutMs: number
     let received = Buffer.alloc(0)
     const socket = ownSocket(() => connect({ host, port, timeout: timeoutMs }))
     socket.once('connect', () => socket.write(question))
-    socket.on('data', (data) => {
+    socket.on('data', (data: Buffer) => {
       received = Buffer.concat([received, data])
       if (received.length < 2 || received.length < 2 + received.readUInt16BE(0)) return
       socket.destroy()

@@ -3,14 +3,7 @@
  * and workers, so that the client that has only the database does not load that code.
  */
 
-import {
-  currentScope,
-  type DefaultFlags,
-  defaultFlagsOf,
-  type Env,
-  inCurrentScope,
-  shadowAccessor,
-} from '../../core/base/index.ts'
+import { currentScope, type Env, inCurrentScope, shadowAccessor } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions, ClientOptions } from '../../core/client/options.ts'
@@ -32,7 +25,7 @@ import { traceOfSend } from './send-trace.ts'
 
 export type ProgramOptions = Pick<
   ClientOptions,
-  'callGraph' | 'contract' | 'defaults' | 'program' | 'release' | 'tracer'
+  'callGraph' | 'contract' | 'program' | 'release' | 'tracer'
 > & {
   readonly [SHARED_WARNINGS]?: ValueWarnings | undefined
   /** The clients of a worker's sessions share its hooks. */
@@ -45,8 +38,6 @@ export abstract class SendingClient {
   /** The contract's validators, or undefined if the application has no contract. */
   readonly checks: ContractChecks | undefined
   readonly valueWarnings: ValueWarnings | undefined
-  /** What the application has turned on with `defaults`. */
-  readonly flags: DefaultFlags
   readonly #env: Env
   readonly #tracer: ProgramOptions['tracer']
   readonly #sender = new QueueSender((options, fun, ...args) =>
@@ -76,7 +67,6 @@ export abstract class SendingClient {
       )
     this.#env = env
     this.#tracer = options.tracer
-    this.flags = defaultFlagsOf(options.defaults)
   }
 
   abstract callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>

@@ -81,7 +81,7 @@ export function jobErrorOf(
   const options = report.error_details && { cause: restoredError(report.error_details) }
   const error = new Class(queue, report.job_id, ending, report.error ?? report.state, options)
   const traceKey = report.trace_id ?? ownTraceKey(queue, report.job_id)
-  if (report.state === 'failed') withTraceId(error, traceKey, true)
+  if (report.state === 'failed') withTraceId(error, traceKey)
   return Object.assign(error, report.error === RUN_TIMED_OUT && { details: { timedOut: true } })
 }
 

@@ -43,7 +43,6 @@ export async function clientParts(
   const problem = optionProblem('connect', options, { ...RULES, ...more }) ?? sourceProblem(options)
   if (problem !== undefined) throw new InvalidOptionError(problem)
   const { clusterId = 'default-cluster', contract, databaseUrl = '', pool } = options
-  const { defaults = '0.8' } = options
   const errors = errorForms(options.withholdErrorMessages ?? options.encryption !== undefined)
   const env = createRealEnv({ log: withErrorForms(consoleLogWith(undefined), errors) })
   const keyring = createKeyring(env, options.encryption)
@@ -55,7 +54,7 @@ export async function clientParts(
     cluster: clusterId,
     onWarning: (text) => env.log.scope('client').warn(text),
   })
-  return [env, { contract, defaults, keyring, tracer }, database]
+  return [env, { contract, keyring, tracer }, database]
 }
 
 /** The messages show neither value, because both can contain a password. */

@@ -664,7 +664,7 @@ export class NodeClient extends ClientBase {
   }
 
   #fail(pending: Pending, error: unknown): void {
-    failRequest(pending, error, this.flags.printsTraceIds)
+    failRequest(pending, error)
   }
 
   /** Handles a frame that answers no pending request. */

@@ -267,7 +267,7 @@ export class InProcessClient extends QueueClient {
   }
 
   #withTraceId(error: unknown, { traceKey, u }: OpenCall): unknown {
-    return u === '' ? error : withTraceId(error, traceKey ?? u, this.flags.printsTraceIds)
+    return u === '' ? error : withTraceId(error, traceKey ?? u)
   }
 
   protected override adopt(consumer: Consumer, ended: Promise<void>): Consumer {

@@ -33,7 +33,7 @@ process.once(
   'SIGTERM',
   () =>
     void node.stop().then(() => {
-      if (process.connected) process.disconnect()
+      if (process.connected) process.disconnect?.()
     }),
 )
 process.once('disconnect', () => process.exit(0))

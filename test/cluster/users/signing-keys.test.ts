@@ -1,6 +1,6 @@
 /** The keys of a real provider on the loopback address, in virtual time. */
 
-import { generateKeyPairSync } from 'node:crypto'
+import { generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { createServer } from 'node:http'
 import * as fc from 'fast-check'
 import { SignJWT } from 'jose'
@@ -16,7 +16,7 @@ import { until } from './users-world.ts'
 type Mode = 'up' | 'down' | 'garbage' | 'huge' | 'hangs'
 const KIDS = ['a', 'b', 'c']
 const pairs = new Map(KIDS.map((kid) => [kid, generateKeyPairSync('ed25519')]))
-const pairOf = (kid: string) => pairs.get(kid) as ReturnType<typeof generateKeyPairSync>
+const pairOf = (kid: string) => pairs.get(kid) as Record<'privateKey' | 'publicKey', KeyObject>
 const grant = () => ({})
 const MINUTE_MS = 60_000
 

@@ -13,7 +13,7 @@ export class RawSocket implements Disposable {
 
   constructor(socket: Socket) {
     this.socket = socket
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       this.received = Buffer.concat([this.received, chunk])
       this.#notify()
     })

@@ -16,7 +16,7 @@ import { JOB_HEADER } from '../../../src/jobs/wire/browser.ts'
 import { fleeting, hand, inside, type Sample, sample, spoil, withHeaders } from './receivers.ts'
 
 /** What a case uses. It runs only if the object that is tested has its method. */
-export type Api = Client & ServerMethods & Pick<Node, 'commands' | 'ledger' | 'proposals'>
+export type Api = Client & ServerMethods & Pick<Node, 'ledger' | 'proposals'>
 
 export interface Stage {
   readonly api: Api

@@ -20,7 +20,6 @@ const WITHOUT_VALUES: Readonly<Record<string, string>> = {
     usePublish work workWithin`,
   cache: 'counter delete extend invalidate keys notify',
   call: 'now offAbort onAbort progress remainingMs reportTo',
-  commands: '',
   coordination: 'delete lead lock',
   events: 'store waitFor',
   handle: 'cancel retry',

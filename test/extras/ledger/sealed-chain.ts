@@ -60,7 +60,7 @@ export async function expectChangedBytesRefused(file: string): Promise<void> {
   for (const index of [0, 1, blocks.length - 1]) {
     const block = blocks[index] as BlockRow
     const { block_json: text } = block
-    const printable = await fc.sample(fc.integer({ min: 32, max: 126 }), text.length)
+    const printable = await fc.sample(fc.integer({ min: 32, max: 126 }), { numRuns: text.length })
     const changes = printable.map((code, at) => [at, code] as const)
     // Also try backslashes, because a backslash changes the meaning of the next character.
     for (let at = 0; at < text.length; at += 10) changes.push([at, 92])

@@ -166,7 +166,7 @@ describe('the DNS gateway', () => {
     const framed = Buffer.concat([Buffer.from([0, question.length]), question])
     const socket = connect({ port: (await status()).tcp_port, host: '127.0.0.1' })
     let received = Buffer.alloc(0)
-    socket.on('data', (data) => {
+    socket.on('data', (data: Buffer) => {
       received = Buffer.concat([received, data])
     })
     socket.write(Buffer.concat([framed, framed, Buffer.from([0, 3, 1, 2, 3])]))

@@ -425,7 +425,7 @@ describe('any order of owner updates', () => {
     await fc.assert(
       fc.property(
         fc.array(edit, { minLength: 1, maxLength: 25 }),
-        fc.infiniteStream(fc.nat()),
+        fc.array(fc.nat(), { minLength: 50, maxLength: 50 }),
         async (edits, picks) => {
           const env = createVirtualEnv({ seed: 3, startWall: 100 })
           const owners = [N1, N2, 'ws://n3:1'].map((nodeId) => ownerSample(env, nodeId))
@@ -448,7 +448,7 @@ describe('any order of owner updates', () => {
           const rest = [...updates]
           while (rest.length > 0)
             shuffled.applyOwner(
-              rest.splice((picks.next().value as number) % rest.length, 1)[0] as OwnerUpdate,
+              rest.splice((picks[rest.length - 1] as number) % rest.length, 1)[0] as OwnerUpdate,
               SYNC,
             )
           expect(contentOf(shuffled)).toEqual(contentOf(inOrder))

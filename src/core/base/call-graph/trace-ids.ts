@@ -69,15 +69,12 @@ export function ownTraceKey(queue: string, id: string): string {
   return `${queue}\n${id}`
 }
 
-/**
- * Gives an error the id of its trace, as `traceId`.
- * @param isPrinted Whether loggers print the member. Programs may compare or send their errors.
- */
-export function withTraceId<T>(error: T, key: string, isPrinted = false): T {
+/** Gives an error the id of its trace, as the enumerable member `traceId`, which loggers print. */
+export function withTraceId<T>(error: T, key: string): T {
   if (error instanceof Error)
     Reflect.defineProperty(error, 'traceId', {
       value: traceIdOf(key),
-      enumerable: isPrinted,
+      enumerable: true,
       configurable: true,
       writable: true,
     })

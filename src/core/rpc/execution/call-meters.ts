@@ -3,14 +3,7 @@
  * node that runs a call has no table, the node that forwarded the call records it.
  */
 
-import {
-  callerLabel,
-  closeScope,
-  type DefaultFlags,
-  type Env,
-  runInScope,
-  WorkSite,
-} from '../../base/index.ts'
+import { callerLabel, closeScope, type Env, runInScope, WorkSite } from '../../base/index.ts'
 import {
   AdmissionMeters,
   EXAMPLE_MS_MIN,
@@ -42,7 +35,6 @@ export interface CallMetersOptions {
   readonly release: string | undefined
   /** Whether the work that functions start is linked to them. */
   readonly callGraph: boolean
-  readonly flags?: DefaultFlags
   /** Functions that wait for an event, such as long polls. */
   readonly waitingFunctions: ReadonlySet<string>
   /** Returns the origin of the calls that the node's own application makes. */

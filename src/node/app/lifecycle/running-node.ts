@@ -20,8 +20,6 @@ import { Logins, UserAccess } from '../../../cluster/users/index.ts'
 import {
   type Cancel,
   contained,
-  type DefaultFlags,
-  defaultFlagsOf,
   detachedContext,
   type Env,
   hostForUrl,
@@ -170,7 +168,6 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   isApplicationReady = true
   readonly #init: NodeInit
   readonly #env: Env
-  readonly #flags: DefaultFlags
   readonly #network: Network
   /** The network of the node's own ports and links, which replicas guard with their challenge. */
   readonly #fabricNetwork: Network
@@ -216,7 +213,6 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.settings = settings
     this.#inForce = new SettingsInForce(env.clock, init.given)
     this.#env = env
-    this.#flags = defaultFlagsOf(settings.defaults)
     this.#network = init.network ?? createSocketNetwork({ env, inContext: detachedContext() })
     this.instanceId = env.random.ulid()
     const nodeId = () => this.url
@@ -246,12 +242,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       queueMax: WORKER_QUEUE_MAX,
       log: env.log,
     })
-    const ownCalls = createOwnCalls(
-      host.executor,
-      env.random,
-      settings.clusterId,
-      (caller) => host.originWithin(caller),
-      this.#flags,
+    const ownCalls = createOwnCalls(host.executor, env.random, settings.clusterId, (caller) =>
+      host.originWithin(caller),
     )
     this.#client = createProgramClient(host, init.network === undefined, init.contract)
     this.#contract = new ReloadedContract(

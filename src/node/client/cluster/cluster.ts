@@ -782,6 +782,5 @@ function resultUnknown(what: string, url: string, cause: ConnectionLostError): R
     url,
     { cause },
   )
-  const isPrinted = Object.keys(cause).includes('traceId')
-  return cause.traceId === undefined ? error : withTraceId(error, cause.traceId, isPrinted)
+  return cause.traceId === undefined ? error : withTraceId(error, cause.traceId)
 }

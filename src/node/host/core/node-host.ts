@@ -9,13 +9,7 @@ import type { NodePresence } from '../../../cluster/presence/index.ts'
 import { presenceSystem } from '../../../cluster/presence/system.ts'
 import type { NodeUsers } from '../../../cluster/users/index.ts'
 import { usersSystem } from '../../../cluster/users/system.ts'
-import {
-  currentScope,
-  defaultFlagsOf,
-  type Env,
-  nameNode,
-  type Tracer,
-} from '../../../core/base/index.ts'
+import { currentScope, type Env, nameNode, type Tracer } from '../../../core/base/index.ts'
 import { type PubsubForwarding, TopicExchange } from '../../../core/pubsub/index.ts'
 import type { FunctionNames } from '../../../core/rpc/index.ts'
 import {
@@ -339,7 +333,6 @@ export class NodeHost {
       env: this.env,
       release: this.release,
       callGraph: this.settings.callGraph,
-      flags: defaultFlagsOf(this.settings.defaults),
       waitingFunctions: this.declarations.waitingFunctions,
       ownOrigin: () => this.ownOrigin,
       isMeasured: (fun) => !isBuiltin(fun),

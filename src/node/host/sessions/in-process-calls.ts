@@ -7,7 +7,6 @@ import {
   activeTraceId,
   asStep,
   currentScope,
-  type DefaultFlags,
   LinkedList,
   type OptionRules,
   optionProblem,
@@ -66,7 +65,6 @@ export function createOwnCalls(
   random: Random,
   clusterId: string,
   originWithin: (caller: string | undefined) => WorkOrigin,
-  flags?: Pick<DefaultFlags, 'printsTraceIds'>,
 ): OwnCall {
   const own = { caller: ownCaller(clusterId), inFlight: new LinkedList<object>() }
 
@@ -92,7 +90,7 @@ export function createOwnCalls(
         try {
           resolve(resultIn(text, COMMAND, options.raiseRemoteFailures !== false))
         } catch (error) {
-          reject(withTraceId(error, traceKey ?? u, flags?.printsTraceIds))
+          reject(withTraceId(error, traceKey ?? u))
         }
       }
       executor.execute(bareRequest(u, commandOf(options, fun, args)), source, respond, parent)

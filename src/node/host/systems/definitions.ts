@@ -151,7 +151,6 @@ export const namedSystems: {
   coordination: raftSystem,
   ledger: ledgerSystem,
   raft: defaultGroupSystem,
-  commands: commandsSystem,
   users: usersSystem,
 }
 
