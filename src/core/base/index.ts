@@ -37,12 +37,6 @@ export * from './collections/transient-map.ts'
 export * as optionRules from './common-option-rules.ts'
 export * from './coordination/coordination.ts'
 export { type HeldLease, type LeaseOptions, LockTimeoutError } from './coordination/held-lease.ts'
-export {
-  DEFAULTS_RELEASES,
-  type DefaultFlags,
-  type DefaultsRelease,
-  defaultFlagsOf,
-} from './default-flags.ts'
 export * from './defaults-option.ts'
 export * from './defined.ts'
 export * from './development.ts'
