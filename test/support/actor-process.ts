@@ -1,11 +1,33 @@
 /**
- * Runs the application from actor-program.ts in its own process. The argument is the URL of the
- * package's entry point.
+ * The process of an actor. It runs a node, and executes the requests of a test. The argument is the
+ * URL of the package's entry point.
  */
 import type * as Package from '../../src/index.ts'
-import { createProgram, type Request } from './actor-program.ts'
 
-const perform = createProgram((await import(process.argv[2] as string)) as typeof Package)
+/** It names a method of the node or of its queues. `start` of the program creates the node. */
+export interface Request {
+  readonly of: 'node' | 'queues' | 'program'
+  readonly method: string
+  readonly args: readonly unknown[]
+}
+
+type Methods = Record<string, (...args: readonly unknown[]) => unknown>
+
+const { createNode } = (await import(process.argv[2] as string)) as typeof Package
+let node: Package.Node | undefined
+
+const program = {
+  async start(settings: Package.SettingsInput) {
+    node = await createNode(settings)
+    await node.start()
+    return { url: node.url, monitoringUrl: node.monitoringUrl }
+  },
+}
+
+async function perform({ args, method, of }: Request): Promise<unknown> {
+  const target = { node, program, queues: node?.queues }[of] as unknown as Methods
+  return target[method]?.(...args)
+}
 
 process.on('message', ({ id, ...request }: Request & { readonly id: number }) => {
   perform(request).then(

@@ -1,9 +1,9 @@
-/** Runs a node or a client in a process of its own, so that a test can kill it. */
+/** Runs a node in a process of its own, so that a test can kill it. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import type { SettingsInput } from '../../src/node/app/index.ts'
-import { type Request } from './actor-program.ts'
+import { type Request } from './actor-process.ts'
 
 const PROGRAM = fileURLToPath(new URL('./actor-process.ts', import.meta.url))
 

@@ -39,7 +39,6 @@ describe('the load of a peer', () => {
     expect(silentStaleSeconds(0.1, 3)).toBe(3)
     expect(loadStaleSeconds(5, [])).toBe(15)
     expect(loadStaleSeconds(0.1, [])).toBe(1)
-    expect(loadStaleSeconds(5, ['sync/1'])).toBe(45)
     expect(loadStaleSeconds(5, ['sync/1', 'status/1'])).toBe(205)
   })
 })

@@ -1203,12 +1203,11 @@ describe('sending the status', () => {
   const statuses = (peer: RawPeer): number =>
     brief(peer.frames).filter((frame) => frame === 'STATUS').length
 
-  it('happens every round for Python nodes, and for others on a change or after 20 s, or 100 s if they support that', async () => {
+  it('happens every round for Python nodes, and for others on a change or after 100 s', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
-    const [reference, modern, resting] = [await raw(a.url), await raw(a.url), await raw(a.url)]
+    const [reference, resting] = [await raw(a.url), await raw(a.url)]
     reference.status(RAW)
-    modern.status('ws://127.0.0.1:7778', { extensions: ['sync/1', 'swim/1', 'roles/1'] })
     resting.status('ws://127.0.0.1:7779', { extensions: ['sync/1', 'status/1'] })
     await env.advance(50)
     const rounds = async (n: number): Promise<void> => {
@@ -1219,12 +1218,12 @@ describe('sending the status', () => {
       await env.advance(10)
     }
     await rounds(10)
-    expect([reference, modern, resting].map(statuses)).toEqual([11, 1, 1])
+    expect([reference, resting].map(statuses)).toEqual([11, 1])
     a.clients = 5
     await rounds(5)
-    expect([reference, modern, resting].map(statuses)).toEqual([16, 2, 2])
+    expect([reference, resting].map(statuses)).toEqual([16, 2])
     await rounds(100)
-    expect([modern, resting].map(statuses)).toEqual([7, 3])
+    expect(statuses(resting)).toBe(3)
   })
 
   it('happens immediately when the wall clock jumps', async () => {
@@ -1242,14 +1241,14 @@ describe('sending the status', () => {
     expect(statuses(peer)).toBe(2)
   })
 
-  it('happens at least every 25 s, however long the rounds are', async () => {
+  it('happens at least every 125 s, however long the rounds are', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const peer = await raw(a.url)
-    peer.status(RAW, { extensions: ['sync/1'] })
+    peer.status(RAW, { extensions: ['sync/1', 'status/1'] })
     await env.advance(50)
     for (let i = 0; i < 4; i++) {
-      await env.advance(14_000)
+      await env.advance(70_000)
       a.peers.broadcastStatus()
     }
     await env.advance(10)

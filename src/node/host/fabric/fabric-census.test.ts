@@ -24,7 +24,7 @@ async function censusOf(nodeId: string, nodes: Readonly<Record<string, Known>>, 
   const fabric = {
     catalog: {
       functionsNamed: () =>
-        Object.entries(nodes).map(([node_id, { name, version = '0.3.0' }]) => ({
+        Object.entries(nodes).map(([node_id, { name, version = '1.3.0' }]) => ({
           node_id,
           tags: labelsOf(name, version),
         })),
@@ -69,12 +69,12 @@ describe('a census of the fabric', () => {
 
   it('lists the releases on one node only, with the time since the newest release appeared', async () => {
     const nodes = {
-      a: { name: 'a', version: '0.2.0', up: 900 },
-      b: { name: 'b', version: '0.3.0', up: 60 },
-      c: { name: 'c', version: '0.3.0', up: 300 },
+      a: { name: 'a', version: '1.2.0', up: 900 },
+      b: { name: 'b', version: '1.3.0', up: 60 },
+      c: { name: 'c', version: '1.3.0', up: 300 },
     }
     const { now, releases } = await censusOf('a', nodes)
-    expect(releases?.nodes).toEqual({ '0.2.0': ['a'], '0.3.0': ['b', 'c'] })
+    expect(releases?.nodes).toEqual({ '1.2.0': ['a'], '1.3.0': ['b', 'c'] })
     expect(releases?.since).toBeCloseTo(now - 300)
     expect(await censusOf('b', nodes)).not.toHaveProperty('releases')
     expect(await censusOf('a', { ...nodes, a: { name: 'a' } })).not.toHaveProperty('releases')
