@@ -36,14 +36,14 @@ it('stores the wake-up together with a signal that reaches a closed queue', asyn
   expect((await run('a').status()).state).not.toBe('suspended')
 })
 
-it('wakes the runs that an earlier release has left asleep, and no others', async () => {
+it('wakes the runs that were stored without their wake-up, and no others', async () => {
   const settings = await inSqlite()
   const before = await started(settings)
   for (const id of ['signalled', 'cancelled', 'holder', 'idle']) await before.begin(id)
   await before.node.workflows.start('order', null, { id: 'held', fairKey: 'holder' })
   await before.run('idle').signal('other', null)
   await before.until('idle', 'suspended')
-  // This is what release 0.7.0 does while it stops.
+  // A stored file may have the signals, and lack the wake-ups.
   const wake = vi.spyOn(JobRecords.prototype, 'wake').mockImplementation(() => {})
   onTestFinished(() => wake.mockRestore())
   await before.run('signalled').signal('approval', 1)
