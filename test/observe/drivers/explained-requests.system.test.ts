@@ -15,7 +15,6 @@ import { lacksServers, startServers, type Urls } from './servers.ts'
 
 const require = createRequire(import.meta.url)
 const SOURCE = readFileSync(import.meta.filename, 'utf8').split('\n')
-const SLOW_SQL = 'select pg_sleep(0.03) from pg_am limit 1'
 const SLOW_SCRIPT = `local function now() local t = redis.call('time') return t[1] * 1e6 + t[2] end
   local start = now() while now() - start < 30000 do end`
 const LOOKUP_MS = 60
