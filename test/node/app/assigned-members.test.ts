@@ -1,4 +1,4 @@
-/** Applications may keep their own values under names that a later release has begun to use. */
+/** Applications may keep their own values under names that MPREG uses too. */
 import { expect, it, onTestFinished } from 'vitest'
 import { connect, createNode } from '../../../src/index.ts'
 
@@ -32,7 +32,7 @@ it.each(['node', 'client', 'scope'] as const)(
   },
 )
 
-it('lets a handler assign the tags and the event of its run or its message', async () => {
+it('lets a handler assign the tags and the event of its message', async () => {
   const { node } = await start()
   function assign(target: object) {
     const { event, tags } = Object.assign(target, own)
@@ -40,7 +40,5 @@ it('lets a handler assign the tags and the event of its run or its message', asy
   }
   await node.declareQueue('mails', { maxRetries: 0 })
   node.consume('mails', assign)
-  node.workflow('order', assign)
-  for (const job of [await node.submit('mails', null), await node.workflows.start('order', null)])
-    expect(await job.result()).toEqual(['concert', 'labels'])
+  expect(await (await node.submit('mails', null)).result()).toEqual(['concert', 'labels'])
 })

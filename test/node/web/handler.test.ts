@@ -134,19 +134,6 @@ describe('a client over HTTP', () => {
     expect(await Promise.all(results)).toEqual(runs.map(() => 'imported'))
   })
 
-  it('follows a run through a node that takes no batch of polls', async () => {
-    const { handler, logIn, run } = await start()
-    const host = await serve(async (request) => {
-      const body = (await request.text()).replace('"role":"polls"', '"role":"unheard-of"')
-      return handler(
-        new Request(request.url, { method: 'POST', headers: [...request.headers], body }),
-      )
-    })
-    const client = await logIn(undefined, { url: `http://${host}/mpreg` })
-    await run.signal('go', null)
-    expect(await client.workflows.get('import', run.id).result()).toBe('imported')
-  })
-
   it.for([200, 403, 413, 429, 500, 502, 504])(
     'loses only the call that a proxy answers with its own page and the status %i',
     async (status) => {

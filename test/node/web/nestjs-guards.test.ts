@@ -84,9 +84,12 @@ describe('a guard of NestJS', () => {
     expect(await refund({ user: 'admin' })).toMatch(/forbidden/i)
   })
 
-  it("does not pass the arguments to the flag of the method's own authorize", async () => {
+  it("does not hide that the method's own authorize would take the arguments for a flag", async () => {
     const authorize = (_call?: unknown, isOpen = false) => isOpen
-    expect(await (await start({ onMethod: [LimitGuard], authorize }))(1)).toMatch(/forbidden/i)
+    await expect(start({ onMethod: [LimitGuard], authorize })).rejects.toMatchObject({
+      name: 'RegistrationError',
+      code: 'invalid_option',
+    })
   })
 
   it('that is global does not run by default, and the start warns of that', async () => {
