@@ -44,7 +44,7 @@ export function deadlinePromises(): void {
       workflows.startOrSignal(name, null, { timeoutMs: 50, id: 'a', signal: 'x', value: 1 }),
     ])
     for (const run of runs) await expect(run.result()).rejects.toMatchObject(TIMED_OUT)
-    await holder.cancel()
+    await holder.cancel('enough', { force: true })
     expect(await holder.result().catch((error) => [error.code, error.details])).toEqual([
       'job_cancelled',
       undefined,
@@ -62,7 +62,9 @@ export function deadlinePromises(): void {
   })
 
   it('begin again at a retry', async () => {
-    const { name } = await define((run) => run.waitFor('go'))
+    // A run that has cleaned up cannot be retried.
+    const queue = { unwindCancelledJobs: false }
+    const { name } = await define((run) => run.waitFor('go'), { queue })
     const run = await sender.workflows.start(name, null, { timeoutMs: 400 })
     await expect(run.result()).rejects.toMatchObject(TIMED_OUT)
     const retriedMs = Date.now()

@@ -104,7 +104,7 @@ export function endingPromises(): void {
       })
       const run = await start(null)
       await suspended(run)
-      await (end === 'failed' ? run.signal('go', null) : run.cancel())
+      await (end === 'failed' ? run.signal('go', null) : run.cancel('enough', { force: true }))
       await expect(run.result()).rejects.toThrow()
       const approve = () => run.signal('approval', 'Ada', { id: 'one' })
       expect([await approve(), await approve()]).toEqual([false, false])

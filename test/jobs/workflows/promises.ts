@@ -350,7 +350,7 @@ function handlePromises(): void {
     expect(await sender.queues.info(queue)).toMatchObject({ jobs: { suspended: 0 } })
   })
 
-  it('cancel a suspended run, which a retry then continues', async () => {
+  it('cancel a suspended run by force, which a retry then continues', async () => {
     let ran = 0
     const { start } = await define(async (run) => [
       await run.step('one', () => ++ran),
@@ -358,7 +358,7 @@ function handlePromises(): void {
     ])
     const run = await start()
     await suspended(run)
-    expect(await run.cancel('no longer needed')).toBe(true)
+    expect(await run.cancel('no longer needed', { force: true })).toBe(true)
     await expect(run.result()).rejects.toThrow(JobCancelledError)
     expect(await run.retry()).toBe(true)
     await run.signal('go', 'on')

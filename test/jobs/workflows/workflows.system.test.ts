@@ -298,7 +298,7 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
     const { rows } = await (await openDatabase()).query<{ steps: number; commits: number }>(`
       SELECT count(*)::integer AS steps, count(DISTINCT p.xmin::text)::integer AS commits
       FROM mpreg.job_part p JOIN mpreg.queue q ON q.number = p.queue
-      WHERE q.name = 'workflow.batched'`)
+      WHERE q.name = 'workflow.batched' AND p.value LIKE '%"name":"one"%'`)
     expect(rows[0]?.steps).toBe(32)
     expect(rows[0]?.commits).toBeLessThan(32)
   })
