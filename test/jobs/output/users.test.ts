@@ -53,7 +53,8 @@ describe('Server-Sent Events', () => {
     const rest = await textUntil(live, 'completed')
     expect(events(rest)).toEqual([
       'event: rewind',
-      `data: ${Number(id) - 1}`,
+      // The low 29 bits of an offset are its checksum.
+      `data: ${Number(id) - 2 ** 29}`,
       'data: "two\\nlines"',
       'event: end',
       'data: {"state":"completed","error":null}',

@@ -1,11 +1,13 @@
 /** Queues of one name on nodes that have not met yet, in virtual time. */
 import { expect, onTestFinished } from 'vitest'
 import { createTestFabric } from '../../../src/testing.ts'
+import { mergeAtOnce } from './merge-at-once.ts'
 
 export const QUEUE = 'workflow.print'
 
 /** Each node declares the queue while it is alone. Later queues are merged into earlier ones. */
 export async function divided(nodes: number, seed = 1) {
+  mergeAtOnce()
   const logged: string[] = []
   const fabric = await createTestFabric({
     log: (line) => void logged.push(line),

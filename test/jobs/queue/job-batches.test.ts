@@ -68,7 +68,7 @@ describe('jobs of one turn', () => {
     ])
   })
 
-  it('go one by one to a node that does not know batches', async () => {
+  it('go one by one after the node has refused a batch', async () => {
     const { calls, callWith, client, spy } = await setUp()
     const unknown = new CommandNotFoundError({ code: 1001, message: 'Command not found' })
     spy.mockImplementation((options, fun, ...args) =>
@@ -78,7 +78,7 @@ describe('jobs of one turn', () => {
     jobs.push(...(await Promise.all([3, 4].map((number) => client.submit('q', number)))))
     client.consume('q', ({ payload }) => payload, { concurrency: 3 })
     expect(await Promise.all(jobs.map((job) => job.result()))).toEqual([1, 2, 3, 4])
-    expect(calls('_many')).toEqual(['queue_job_submit_many', 'queue_job_complete_many'])
+    expect(calls('submit_many')).toEqual(['queue_job_submit_many'])
   })
 
   it.each([[['j', 1, '{']], [['j', 1, 7]], [['j']], [7]])(

@@ -4,9 +4,11 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createTestFabric } from '../../../src/testing.ts'
 import { all, rest } from '../output/events.ts'
+import { mergeAtOnce } from './merge-at-once.ts'
 
 /** Node 0 stores job `x` and stops. Node 1 then continues with a forced queue. */
 async function setUp() {
+  mergeAtOnce()
   const fabric = await createTestFabric({
     nodes: 2,
     seed: 1,

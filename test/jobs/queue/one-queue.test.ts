@@ -6,6 +6,7 @@ import { queueSystem } from '../../../src/jobs/server/system.ts'
 import type { NodeQueues } from '../../../src/node/app/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { addQueue } from '../../support/add-queue.ts'
+import { mergeAtOnce } from './merge-at-once.ts'
 
 type Answer = Readonly<Record<string, unknown>>
 
@@ -173,11 +174,11 @@ describe('a queue that is deleted while its messages are moved to another node',
     expect(holders('jobs')).toEqual([1])
   })
 
-  it('can be recreated at once by the application on its node', async () => {
+  it('can be recreated at once on its node', async () => {
     const { fabric, holders, isMoving, queues } = await setUpMove()
     fabric.heal()
     expect(await fabric.until(isMoving, 60_000)).toBe(true)
-    await fabric.settle(fabric.node(1).anywhere.queues.remove('jobs'))
+    await fabric.node(1).system(queueSystem)?.registry.remove('jobs')
     await fabric.advance(1_000)
     await addQueue(fabric.node(1), 'jobs')
     await fabric.advance(30_000)
@@ -220,10 +221,13 @@ describe('a queue whose node is unreachable', () => {
     await call(2, 'queue_send', 'bills', 'second')
     await queues(0).sendAnywhere('bills', 'first', { topic: 't' })
     fabric.heal()
-    expect(await fabric.until(() => queues(1).get('bills') === undefined, 60_000)).toBe(true)
+    expect(await fabric.until(() => queues(0).get('bills') === undefined, 60_000)).toBe(true)
+    await fabric.advance(30_000)
+    await call(2, 'queue_merge', 'bills')
+    await fabric.advance(5_000)
     expect(await call(2, 'queue_peek', 'bills')).toMatchObject([
-      { payload: 'first' },
       { payload: 'second' },
+      { payload: 'first' },
     ])
   })
 
@@ -249,6 +253,7 @@ describe('a queue that waits for the node of an older queue', () => {
    * consumer to acknowledge another.
    */
   async function setUpHeld() {
+    mergeAtOnce()
     const made = await setUp()
     const { call, fabric, queues } = made
     fabric.partition([0], [1, 2])
@@ -302,7 +307,7 @@ describe('a queue that waits for the node of an older queue', () => {
 
   it('frees the name when it is deleted', async () => {
     const { call, fabric, queues } = await setUpHeld()
-    expect(await fabric.settle(fabric.node(1).anywhere.queues.remove('jobs'))).toBe(true)
+    expect(await fabric.node(1).system(queueSystem)?.registry.remove('jobs')).toBe(true)
     await fabric.advance(1_000)
     expect(await call(1, 'queue_list')).toEqual([])
   })
@@ -328,7 +333,7 @@ describe('a message that a stored queue accepts just before its node is lost', (
     await fabric.advance(1_000)
     const send = (messageId: string) => queues(2).sendAnywhere('jobs', messageId, { messageId })
     const queue = queues(1).get('jobs') ?? expect.unreachable()
-    const accept = queue.enqueue
+    const accept = queue.enqueue.bind(queue)
     vi.spyOn(queue, 'enqueue').mockImplementationOnce((...message) => {
       fabric.partition([1], [0, 2])
       return accept(...message)
