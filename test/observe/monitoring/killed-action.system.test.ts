@@ -74,9 +74,9 @@ it('an action interrupted by a kill is completed once after the restart, as its 
   }
 
   const node = await start()
-  await node.ask('queues', 'create', 'mails')
+  await node.ask('node', 'declareQueue', 'mails')
   for (let number = 0; number < MESSAGES; number++)
-    void node.ask('queues', 'send', 'mails', 'mails', { number })
+    void node.ask('node', 'send', 'mails', { number })
   await vi.waitFor(async () => expect(await waiting(node)).toBe(MESSAGES), WAIT)
   // A move is refused if the node does not know the target queue yet.
   const found = () => node.ask('queues', 'discover', 'letters')
