@@ -56,6 +56,21 @@ describe.each([
     return comparePruning(async () => tableIn(storage, `q${++queues}`), 300)
   })
 
+  it('ends the hold of a job that was set aside again behind a later one', async () => {
+    const table = tableIn(open(), 'q')
+    const prune = () => table.prune({ seconds: 1, countMax: 1 })
+    for (const id of ['first', 'second']) {
+      await table.end(id)
+      await table.setPart(id, `${JOB_PARTS.hold}a`, '')
+      await table.advance(JOB_HOLD_SECONDS / 4)
+    }
+    await prune()
+    await table.setPart('first', `${JOB_PARTS.hold}b`, null)
+    expect(await prune()).toEqual(['first', 'second'])
+    await table.advance(JOB_HOLD_SECONDS / 2)
+    expect(await prune()).toEqual(['second'])
+  })
+
   it('examines each held job only once', () => {
     const { jobs, queues } = open().now
     const changes = Array.from({ length: 2_500 }, (_, at) => [

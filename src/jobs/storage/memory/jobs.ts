@@ -47,6 +47,8 @@ export interface QueueJobs {
   readonly failed: Set<Entry>
   /** The jobs that have left `held` or `failed`. They ended before those in `ended`. */
   readonly released: Set<Entry>
+  /** Jobs are released in any order. This is set until pruning has sorted them by their end. */
+  hasUnsorted: boolean
   /** The size of the jobs in `ended` and `released`. */
   endedCharacters: number
 }
@@ -91,7 +93,7 @@ export class MemoryJobs implements JobTable {
     return dueAmong(next === undefined ? first : [...first, next], untilMs, max)
   }
 
-  /** Only the data of an earlier release can have any. */
+  /** Only a stored file can have any. */
   missedWakeUps(): ReturnType<JobTable['missedWakeUps']> {
     return { ids: [], next: null }
   }
@@ -188,6 +190,9 @@ export class MemoryJobs implements JobTable {
       if (row.sinceMs > holdsEndedUntilMs) break
       this.#setRow(queue, row.id, row)
     }
+    if (jobs.hasUnsorted) sortByEnd(jobs.released)
+    jobs.hasUnsorted = false
+    let isHeldAgain = false
     for (const list of [jobs.released, jobs.ended])
       for (const entry of list) {
         const { id, sinceMs } = entry.row
@@ -197,6 +202,7 @@ export class MemoryJobs implements JobTable {
         if (aside !== undefined) {
           list.delete(entry)
           aside.add(entry)
+          isHeldAgain ||= list === jobs.released && aside === jobs.held
           uncount(jobs, entry)
           spared++
         } else {
@@ -204,6 +210,7 @@ export class MemoryJobs implements JobTable {
           this.#setRow(queue, id, null)
         }
       }
+    if (isHeldAgain) sortByEnd(jobs.held)
     return { kept: kept(), spared, dropped, isMore: false }
   }
 
@@ -306,6 +313,7 @@ export class MemoryJobs implements JobTable {
       held: new Set(),
       failed: new Set(),
       released: new Set(),
+      hasUnsorted: false,
       endedCharacters: 0,
     }
     this.#data.set(queue, jobs)
@@ -320,7 +328,15 @@ function placeAside(jobs: QueueJobs, entry: Entry, limits: PruningLimits): Set<E
 }
 
 function takeBack(jobs: QueueJobs, entry: Entry): void {
-  if (jobs.held.delete(entry) || jobs.failed.delete(entry)) jobs.released.add(entry)
+  if (!jobs.held.delete(entry) && !jobs.failed.delete(entry)) return
+  jobs.released.add(entry)
+  jobs.hasUnsorted = true
+}
+
+function sortByEnd(list: Set<Entry>): void {
+  const sorted = [...list].sort((a, b) => a.row.sinceMs - b.row.sinceMs)
+  list.clear()
+  for (const entry of sorted) list.add(entry)
 }
 
 function charactersOf({ parts, row }: Entry): number {
