@@ -45,7 +45,8 @@ const WARM: string[] = [
 const NOT_WARM: string[] = [
   'jobs/{database-client/processes,output/unawaited,workflows/rejections}',
   'jobs/encryption/keyless-dispatcher',
-  'node/{storage/fetches,worker/deployments}',
+  'jobs/queue/life-cycle/statements',
+  'node/{storage/fetches,storage/statement-plans,worker/deployments}',
   'tools/cli/{archive,passive-node}',
 ].map((name) => testFiles(`${name}.system`))
 
