@@ -7,11 +7,13 @@
 import { type Cancel, copiedText, type Env } from '../../../core/base/index.ts'
 import { type Call, knownUser, ownCall } from '../../../core/rpc/index.ts'
 import {
+  answeredError,
   encodeJson,
   type QueueEntry,
   RawJson,
   RPC_CODES,
   RpcError,
+  remoteFailure,
   scanArray,
   sliceAt,
 } from '../../../core/wire/index.ts'
@@ -335,8 +337,11 @@ function mayHideJobs(error: unknown): boolean {
 /**
  * Parses the reply of another node. Results stay as JSON text, so that their numbers are passed on
  * unchanged.
+ * @throws {RpcError} If the reply is the error of that node, which arrives as a value.
  */
 function reportsIn(text: string): JobReport[] {
+  const failure = text.startsWith('{') ? remoteFailure(JSON.parse(text)) : undefined
+  if (failure !== undefined) throw answeredError(failure)
   const reports: JobReport[] = []
   scanArray(text, 0, (start, end) => {
     const one = text.slice(start, end)
