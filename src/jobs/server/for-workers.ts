@@ -3,7 +3,7 @@
  * the background work of a node, but no fabric.
  */
 
-import { type Env } from '../../core/base/index.ts'
+import type { Env } from '../../core/base/index.ts'
 import type { WorkTable } from '../../core/telemetry/index.ts'
 import type { Keyring } from '../encryption/index.ts'
 import type {

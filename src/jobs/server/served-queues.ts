@@ -4,7 +4,7 @@
  */
 
 import type { SystemFunction, SystemHost, SystemMeter } from '../../cluster/contract/index.ts'
-import { type Cancel } from '../../core/base/index.ts'
+import type { Cancel } from '../../core/base/index.ts'
 import type { Caller } from '../../core/rpc/index.ts'
 import { PolledLevels } from '../../core/telemetry/index.ts'
 import type { ResourceReading } from '../../core/wire/index.ts'

@@ -32,7 +32,7 @@ async function setUp(nodes: number, more: SettingsInput = {}, monitored = false)
 
 describe('a job in a fabric', () => {
   it('is found on every node when each node has a queue of the same name', async () => {
-    const { fabric, converge, node, queues, settle } = await setUp(2)
+    const { fabric, converge, node, settle } = await setUp(2)
     for (const index of [0, 1]) await addQueue(fabric.node(index), 'local')
     await converge()
     for (const messageId of ['a', 'b']) await settle(node(1).submit('local', 1, { messageId }))
@@ -63,7 +63,7 @@ describe('a job in a fabric', () => {
   })
 
   it('stays blocked without raising an alert, even while the node of its dependency is cut off', async () => {
-    const { converge, cut, fabric, node, queues, settle } = await setUp(2, {}, true)
+    const { converge, cut, fabric, node, settle } = await setUp(2, {}, true)
     await addQueue(fabric.node(0), 'parts')
     await addQueue(fabric.node(1), 'sums')
     await converge()
@@ -86,7 +86,7 @@ describe('a job in a fabric', () => {
   })
 
   it('is reported as removed to its waiter and its handler when its queue is deleted', async () => {
-    const { fabric, node, queues, settle } = await setUp(1)
+    const { fabric, node, settle } = await setUp(1)
     await addQueue(fabric.node(0), 'jobs')
     const { aborted, begun, handle } = hangingHandler()
     node(0).consume('jobs', handle, { onError() {} })
@@ -119,7 +119,7 @@ describe('a job in a fabric', () => {
   ])(
     'keeps $kept of 200 large results in memory with $settings (read at once: $isReadAtOnce)',
     async ({ isReadAtOnce, kept, settings }) => {
-      const { fabric, node, queues, settle } = await setUp(1, settings)
+      const { fabric, node, settle } = await setUp(1, settings)
       await addQueue(fabric.node(0), 'pictures')
       node(0).consume('pictures', () => 'x'.repeat(200_000))
       const jobs: Job[] = []
@@ -138,7 +138,7 @@ describe('a job in a fabric', () => {
   )
 
   it('stays blocked while its queue is full, and is released when there is room', async () => {
-    const { fabric, node, queues, settle } = await setUp(1)
+    const { fabric, node, settle } = await setUp(1)
     await addQueue(fabric.node(0), 'parts')
     await addQueue(fabric.node(0), 'sums', { maxSize: 1 })
     node(0).consume('parts', () => 'part')

@@ -175,7 +175,7 @@ describe('a queue that is deleted while its messages are moved to another node',
   })
 
   it('can be recreated at once on its node', async () => {
-    const { fabric, holders, isMoving, queues } = await setUpMove()
+    const { fabric, holders, isMoving } = await setUpMove()
     fabric.heal()
     expect(await fabric.until(isMoving, 60_000)).toBe(true)
     await fabric.node(1).system(queueSystem)?.registry.remove('jobs')
@@ -306,7 +306,7 @@ describe('a queue that waits for the node of an older queue', () => {
   })
 
   it('frees the name when it is deleted', async () => {
-    const { call, fabric, queues } = await setUpHeld()
+    const { call, fabric } = await setUpHeld()
     expect(await fabric.node(1).system(queueSystem)?.registry.remove('jobs')).toBe(true)
     await fabric.advance(1_000)
     expect(await call(1, 'queue_list')).toEqual([])
@@ -399,7 +399,7 @@ describe("an application's subscriptions to a queue on its node", () => {
 
 describe('queues that are deliberately local to a node', () => {
   it('are reported if a cluster-wide queue has the same name, until they are merged', async () => {
-    const { call, fabric, holders, queues } = await setUp()
+    const { call, fabric, holders } = await setUp()
     const divided = () =>
       fabric.live.flatMap((index) => fabric.node(index).diagnosis().divided_queues ?? [])
     await addQueue(fabric.node(0), 'own')
@@ -416,7 +416,7 @@ describe('queues that are deliberately local to a node', () => {
   })
 
   it('stay separate', async () => {
-    const { call, fabric, holders, queues } = await setUp()
+    const { call, fabric, holders } = await setUp()
     await addQueue(fabric.node(0), 'own')
     await fabric.settle(fabric.call(1, 'queue_create', 'own', null, null, true))
     await fabric.advance(30_000)

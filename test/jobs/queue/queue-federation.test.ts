@@ -358,7 +358,7 @@ describe('a subscription to queues on any node', () => {
 
 describe('the queue functions of a node', () => {
   it('work on queues of other nodes and clusters', async () => {
-    const { fabric, heard, queues } = await setUp({ east: 2, west: 1 }, [['east', 'west']])
+    const { fabric, heard } = await setUp({ east: 2, west: 1 }, [['east', 'west']])
     await addQueue(fabric.node(1), 'near')
     await addQueue(fabric.node(2), 'far')
     await heard(0, 2)
@@ -393,7 +393,7 @@ describe('the queue functions of a node', () => {
   })
 
   it('enqueue publications from other nodes', async () => {
-    const { fabric, queues, waiting } = await setUp({ east: 2 })
+    const { fabric, waiting } = await setUp({ east: 2 })
     await addQueue(fabric.node(1), 'audit')
     await fabric.settle(fabric.node(1).anywhere.queues.routeTopic('user.#', 'audit'))
     await fabric.until(

@@ -94,7 +94,7 @@ describe('a queue whose node has failed', () => {
   })
 
   it('is reported as unreachable even before the failure is known', async () => {
-    const { fabric, heard, queues, sever } = await setUp({ east: 1, middle: 1, west: 1 }, [
+    const { fabric, heard, sever } = await setUp({ east: 1, middle: 1, west: 1 }, [
       ['east', 'middle'],
       ['middle', 'west'],
     ])

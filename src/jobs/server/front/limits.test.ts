@@ -3,7 +3,7 @@ import { createQueue } from '../../../../test/support/queues.ts'
 import { createVirtualEnv, type LogScope, silentLog } from '../../../core/base/index.ts'
 import { RawJson } from '../../../core/wire/index.ts'
 import { createMemoryData, openMemoryStorage } from '../../storage/index.ts'
-import type { QueueConfig, QueueSendOptions } from '../../wire/index.ts'
+import type { QueueConfig, QueueSendOptions, QueueSendResult } from '../../wire/index.ts'
 import { QUEUES_PRESETS, queueConfig } from './config.ts'
 import type { QueueObserver } from './counts/queue-tally.ts'
 
@@ -48,7 +48,7 @@ function open(given: Partial<QueueConfig>) {
 describe('a fair queue', () => {
   it('refuses the key that has reached max_size_per_key, and no other', async () => {
     const { send, warnings } = open({ max_size_per_key: 2 })
-    const answers = []
+    const answers: QueueSendResult[] = []
     for (const fair_key of ['big', 'big', 'big', 'small']) answers.push(await send({ fair_key }))
     expect(answers.map(({ error_code }) => error_code)).toEqual([
       undefined,
@@ -62,7 +62,7 @@ describe('a fair queue', () => {
   it('has a tenth of max_size in reserve for keys that have nothing waiting', async () => {
     const { send } = open({ fair_share: true, max_size: 20 })
     for (let sent = 0; sent < 20; sent++) await send({ fair_key: 'big' })
-    const answers = []
+    const answers: boolean[] = []
     for (const fair_key of ['big', undefined, 'a', 'a', 'b', 'c'])
       answers.push((await send({ fair_key })).success)
     expect(answers).toEqual([false, false, true, false, true, false])

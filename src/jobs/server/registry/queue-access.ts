@@ -3,7 +3,7 @@
  * that a process without a fabric needs. A node uses the subclass in serving/fabric-access.ts.
  */
 
-import { type Env } from '../../../core/base/index.ts'
+import type { Env } from '../../../core/base/index.ts'
 import type { Call } from '../../../core/rpc/calls.ts'
 import type { EventLog } from '../../../core/telemetry/index.ts'
 import { MpregError, type RawJson, workflowOfQueue } from '../../../core/wire/index.ts'

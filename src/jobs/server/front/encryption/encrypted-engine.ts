@@ -19,7 +19,7 @@ import {
 } from './encrypted-content.ts'
 import { encryptedFollowers } from './encrypted-followers.ts'
 import { encryptedJobs } from './encrypted-jobs.ts'
-import { JobEncrypter } from './encrypted-parts.ts'
+import type { JobEncrypter } from './encrypted-parts.ts'
 import { type JobKeys, withStoredToken } from './job-keys.ts'
 import { decryptList } from './late-keys.ts'
 import { OrderedLines } from './ordered-lines.ts'
