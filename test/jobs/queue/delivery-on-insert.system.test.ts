@@ -79,7 +79,9 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
   it('applies to messages, jobs and runs, also with ids of the sender', async () => {
     const [node] = await replicas(1)
     node.consume('q', ({ attempt, payload }) => [payload, attempt], { concurrency: 2 })
-    await node.workflow('flow', (run, input) => run.step('echo', () => input)).ready
+    // A fair queue inserts the row first and then delivers it, which the trigger cannot see.
+    const options = { queue: { fairShare: false } }
+    await node.workflow('flow', (run, input) => run.step('echo', () => input), options).ready
     const ids: string[] = []
     for (const id of [undefined, `id-${names}`]) {
       await idle(node)

@@ -57,7 +57,7 @@ describe('a stored queue whose machine is gone', () => {
     expect(problem('queue_away')).toBeUndefined()
   })
 
-  it('does not run a job that was cancelled in the forced queue, when its node returns', async () => {
+  it('does not run a job that was cancelled in the forced queue, when the two are merged', async () => {
     const { fabric, second } = await setUp()
     await fabric.settle(second.submit('pages', 'refund', { messageId: 'refund-7' }))
     await fabric.stop(0)
@@ -66,7 +66,9 @@ describe('a stored queue whose machine is gone', () => {
     const job = await fabric.settle(second.submit('pages', 'refund', { messageId: 'refund-7' }))
     expect(await fabric.settle(job.cancel('withdrawn'))).toBe(true)
     await fabric.start(0)
-    await fabric.advance(20_000)
+    await fabric.advance(30_000)
+    await fabric.settle(second.call('queue_merge', 'pages'))
+    await fabric.advance(5_000)
     const handled: unknown[] = []
     second.consume('pages', ({ payload }) => void handled.push(payload))
     await fabric.advance(5_000)
