@@ -43,7 +43,7 @@ it('signs in once with the token, which never appears in a URL', async () => {
   const whoami = await fetch(`${url}/mgmt/v1/whoami`, { headers: { Cookie: cookie } })
   expect(await whoami.json()).toMatchObject({
     actor: 'monitoring_token',
-    role: 'operator',
+    role: 'admin',
     csrf_token: expect.any(String),
   })
   const page = /url=([^"]+)"/.exec(await entered.text())?.[1] ?? ''

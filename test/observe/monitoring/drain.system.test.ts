@@ -59,6 +59,18 @@ const command = (at: MonitoredNode, ...args: readonly string[]) =>
   mpreg(['node', ...args, '--url', at.url], { MPREG_MONITORING_TOKEN: TOKEN })
 
 describe('a drained node', () => {
+  it('follows the requests that the command line of 0.8.0 sends', async () => {
+    const oak = await start('oak')
+    for (const enabled of [true, false]) {
+      const { body } = await oak.json('/mgmt/v1/node/oak/drain', {
+        method: 'POST',
+        headers: { Authorization: `Bearer ${TOKEN}` },
+        body: JSON.stringify({ enabled, ...(enabled && { force: false }) }),
+      })
+      expect(body).toMatchObject({ status: 'applied', details: { drain: enabled ? {} : null } })
+    }
+  })
+
   it('gets no new calls and finishes its running calls, which the command waits for', async () => {
     const ends: (() => void)[] = []
     const { elm, oak } = await startPair({}, (node) => {

@@ -305,12 +305,14 @@ export const ELSEWHERE: readonly Elsewhere[] = [
  * been refused.
  */
 export const NOT_ALWAYS_THERE: readonly string[] = [
-  // These describe a link that was closed, a stall beside busy threads, and calls that time out.
+  // These describe a link that was closed, a stall beside busy threads or garbage collection, and calls that time out.
   ...on(
     '/diagnosis',
     'diagnosis.',
     'peers[].link.last_disconnect_code',
     'process.stalls[].own_threads_ms',
+    'process.stalls[].garbage_collection.forced_ms',
+    'process.stalls[].garbage_collection.total_ms',
     'short_deadline.seconds',
   ),
   // This number appears when no single function accounts for half of a metric.

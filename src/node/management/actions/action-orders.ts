@@ -138,8 +138,9 @@ export class ActionOrders {
    *   ambiguous.
    */
   #requestOf(action: ListedAction, asked: ManagementOrder): ActionRequest {
-    const target = this.#deps.targets.resolve(action.definition.subject, asked.params.id ?? '')
-    return actionRequest(action, asked, target)
+    const { table, targets } = this.#deps
+    const target = targets.resolve(action.definition.subject, asked.params.id ?? '')
+    return actionRequest(action, asked, target, table)
   }
 
   #orderOf({ order }: ActionRequest): ActionOrder {

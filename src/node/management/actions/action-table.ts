@@ -124,7 +124,7 @@ export function checkedBody(
 }
 
 /** @throws {RequestRefusal} With status 400 if the body does not match the schema. */
-function parsedBody<T>(schema: FrameSchema<T>, body: unknown): T {
+export function parsedBody<T>(schema: FrameSchema<T>, body: unknown): T {
   const wrong = complaintAbout(schema, body)
   if (wrong !== undefined) throw new RequestRefusal(400, `the body is not as expected: ${wrong}`)
   return body as T

@@ -117,7 +117,7 @@ async function runUndo(
       `the body has "${wrong}". It can have ${Object.keys(bodyMembers).join(', ')}`,
     )
   const whole = { ...asked, body: isObject(body) ? { ...input, ...body } : (body ?? input) }
-  const request = actionRequest(listed, whole, targets.resolve(subject, target))
+  const request = actionRequest(listed, whole, targets.resolve(subject, target), table)
   // The key depends only on the record, so the undo runs once, regardless of the actor and the node
   // that is asked.
   const order = { ...request.order, key: `revert ${id}`, reverts: id }

@@ -49,8 +49,7 @@ export function declareNodeCommands(node: Command): void {
     )
     .action(async (name: string | undefined, flags: DrainFlags) => {
       const client = monitorClient(flags)
-      const { id, title } = await requestDrain(client, name, {
-        enabled: true,
+      const { id, title } = await requestDrain(client, name, 'drain', {
         force: flags.force === true,
       })
       remark('⏳', `${title} gets no new work.`)
@@ -70,7 +69,7 @@ export function declareNodeCommands(node: Command): void {
     .description('Return a drained node to service. Restarting the node has the same effect.')
     .argument('[node]', NODE)
     .action(async (name: string | undefined, flags: MonitoringFlags) => {
-      const { title } = await requestDrain(monitorClient(flags), name, { enabled: false })
+      const { title } = await requestDrain(monitorClient(flags), name, 'undrain')
       printResult('✅', `${title} takes work.`)
     })
 
@@ -128,11 +127,12 @@ async function untilReady(client: MonitorClient, waitMs: number): Promise<void> 
 async function requestDrain(
   client: MonitorClient,
   name: string | undefined,
-  body: object,
+  action: 'drain' | 'undrain',
+  body: object = {},
 ): Promise<DrainTarget> {
   const who = await requireChanges(client)
   const asked = name ?? textAt(who, 'node', 'node_id') ?? ''
-  const answer = await client.postJson(`/mgmt/v1/node/${encodeURIComponent(asked)}/drain`, body)
+  const answer = await client.postJson(`/mgmt/v1/node/${encodeURIComponent(asked)}/${action}`, body)
   if (answer.status !== 200) throw answerFailure(answer)
   return {
     id: textAt(answer.body, 'details', 'node_id') ?? asked,
