@@ -12,6 +12,7 @@ const PHRASES = [
     'has a leader (out of reach: ws://a:1, ws://b:1)',
     ['ws://a:1', 'ws://b:1'],
   ],
+  ['MISSING_FUNCTION_TEXT', 'it offers no queue_job_status. A Python node', 'queue_job_status'],
   [
     'CLUSTER_MISMATCH_TEXT',
     'Connection rejected: cluster_id mismatch. Local: eu.1, Remote: us.2. Cross-federation',

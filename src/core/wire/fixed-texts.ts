@@ -38,6 +38,12 @@ export const UNREACHED_MEMBERS_TEXT: FixedText<readonly string[]> = {
     /^([^)]+)\)/.exec(String(message).split('out of reach: ', 2)[1] ?? '')?.[1]?.split(', '),
 }
 
+/** The function that the node with a queue does not have. */
+export const MISSING_FUNCTION_TEXT: FixedText<string> = {
+  write: (fun) => `it offers no ${fun}`,
+  read: (message) => /it offers no (\w+)/.exec(message)?.[1],
+}
+
 /** Why a cluster does not admit a request to one of its queues. Reading returns only the reason. */
 export const REFUSED_BY_CLUSTER_TEXT = {
   write: (cluster: string, fun: string, reason: string): string =>

@@ -51,7 +51,7 @@ export function createNextNode(given: object = {}): unknown {
   const options = given as KeptOptions
   const problem =
     optionProblem('createNextNode', options, OPTIONS) ??
-    optionProblem('settings', { defaults: options.settings?.defaults ?? undefined }, SETTINGS)
+    optionProblem('settings', { defaults: options.settings?.defaults }, SETTINGS)
   if (problem !== undefined) throw new InvalidOptionError(problem)
   const { contract, encryption, serverless, setup } = options
   if (serverless !== undefined) checkServerless(serverless)

@@ -145,8 +145,8 @@ export interface Job<Result = unknown, Chunk = unknown, Report = string> extends
    * aborted. The job is not delivered again, and its result is discarded. A run of a workflow
    * cleans up first, and ends later.
    * @param reason The reason reported to callers that are waiting for the job.
-   * @returns False if the job had already ended or is unknown. Cancelling
-   *   an unknown run rejects with `JobNotFoundError`.
+   * @returns False if the job had already ended or is unknown. Cancelling an unknown run rejects
+   *   with `JobNotFoundError`.
    */
   cancel(reason?: string, options?: JobCancelOptions): Promise<boolean>
   /**

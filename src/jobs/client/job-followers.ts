@@ -9,7 +9,13 @@ import {
   OperationRefusedError,
   TooManyPendingError,
 } from '../../core/client/errors.ts'
-import { copyValue, RPC_CODES, RpcError, thrownClassOf } from '../../core/wire/browser.ts'
+import {
+  copyValue,
+  MISSING_FUNCTION_TEXT,
+  RPC_CODES,
+  RpcError,
+  thrownClassOf,
+} from '../../core/wire/browser.ts'
 import { isOpenJob, type JobReport, PAST_VERSION } from '../wire/browser.ts'
 import type { JobId } from './job-api.ts'
 
@@ -206,5 +212,6 @@ function lacksJobs(error: unknown): boolean {
   if (!(error instanceof RpcError)) return false
   const named = (error.explanation as { readonly missing_function?: unknown } | null)
     ?.missing_function
-  return String(named).startsWith('queue_job_')
+  // The `explanation` of an error does not survive a hop between nodes, but its message does.
+  return String(named ?? MISSING_FUNCTION_TEXT.read(error.message)).startsWith('queue_job_')
 }

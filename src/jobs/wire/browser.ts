@@ -26,6 +26,7 @@ export {
   type JobHistoryPage,
   type JobSignal,
   type JobStep,
+  RETRY_LATER,
   RUN_INPUT_KEPT,
   RUN_INSTANCE_HEADER,
   RUN_TIMED_OUT,

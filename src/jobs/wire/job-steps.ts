@@ -358,3 +358,9 @@ export interface JobSignal {
   /** Set if no step of the run has used it so far. */
   readonly is_unused?: true | undefined
 }
+
+/**
+ * A `JobNotRetryableError` with these words is temporary. They are a part of the protocol, because
+ * the `explanation` of an error does not survive a hop between nodes.
+ */
+export const RETRY_LATER = 'ask again'

@@ -9,8 +9,7 @@ import type { Tags } from './tags.ts'
 
 /**
  * The header that marks a message as a job. Its value is a JSON array with the results of the jobs
- * that it depended on.
- * If the results are too large to travel with the message, the value is
+ * that it depended on. If the results are too large to travel with the message, the value is
  * `{"characters": N}`, and the consumer reads them with `queue_job_dependencies`.
  */
 export const JOB_HEADER = 'x-mpreg-job'

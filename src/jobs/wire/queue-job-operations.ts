@@ -392,6 +392,7 @@ export const JOB_OPERATIONS = {
       local_only,
       token,
     },
+    // A worker of 0.8.0 suspends the run with a further request unless it gets `is_over`.
     output: output<{ readonly stored: boolean; readonly is_over?: boolean }>(),
   },
   queue_job_close: {

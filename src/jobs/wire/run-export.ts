@@ -5,7 +5,9 @@ import type { JobState } from './jobs.ts'
 /** What a replay must know of a run, besides its history. */
 export interface RunHead<Value = unknown> {
   readonly state: JobState
-  /** Whether the queue lets cancelled runs clean up. */
+  /**
+   * Whether the queue lets cancelled runs clean up. The format requires it, but no replay reads it.
+   */
   readonly unwinds: boolean
   /** The headers of the job that a worker reads. */
   readonly headers: Readonly<Record<string, string>>

@@ -29,6 +29,7 @@ import {
   type JobReport,
   type JobState,
   jobWaiterHeaders,
+  RETRY_LATER,
   STARTER_HEADER,
   type StepRecord,
   TAGS_HEADER,
@@ -404,8 +405,7 @@ function triesAfter(error: unknown): number {
 }
 
 function isTemporary(refusal: unknown): boolean {
-  const { explanation } = refusal as { readonly explanation?: { readonly is_temporary?: boolean } }
-  return explanation?.is_temporary === true
+  return describeThrown(refusal).message.includes(RETRY_LATER)
 }
 
 /** Names the present delivery of a run, for the requests that must not outlive it. */

@@ -4,7 +4,7 @@
  */
 import type { Env } from '../../core/base/index.ts'
 import { intactEntries } from '../../core/storage/index.ts'
-import type { Finding, NotifierConfig } from '../../core/telemetry/index.ts'
+import type { NotifierConfig } from '../../core/telemetry/index.ts'
 import type { Problem, Silence } from '../../core/wire/index.ts'
 import type { PostgresQueueStorage } from '../../jobs/storage/index.ts'
 import {
@@ -49,7 +49,7 @@ export class WorkerWatch {
    */
   async sendAlerts(storage: PostgresQueueStorage, endMs: number): Promise<void> {
     const { clock } = this.#env
-    const findings = await this.#findings(storage)
+    const findings = await this.#judge.refresh(workerSourceOf(storage))
     await this.#notifier?.notify({
       findings,
       pairs: storage.workerAlerts,
@@ -66,7 +66,7 @@ export class WorkerWatch {
    */
   async health(storage: PostgresQueueStorage, queues: readonly string[]): Promise<WorkHealth> {
     const book = new ProblemBook(this.#env)
-    book.update(await this.#findings(storage))
+    book.update(await this.#judge.refresh(workerSourceOf(storage)))
     const found = book
       .present()
       .flatMap(({ code, remedy, severity, summary }): WorkProblem[] =>
@@ -81,10 +81,6 @@ export class WorkerWatch {
       scheduledAt: scheduledAt ? new Date(1000 * scheduledAt) : null,
       problems,
     }
-  }
-
-  #findings(storage: PostgresQueueStorage): Promise<readonly Finding[]> {
-    return this.#judge.refresh(workerSourceOf(storage))
   }
 
   async #muted({ shared }: PostgresQueueStorage, problems: readonly Problem[]): Promise<Problem[]> {

@@ -60,6 +60,35 @@ describe('the retry of a parent', () => {
     expect(ran).toEqual(['charge', 'ship', 'ship'])
   })
 
+  it('also waits if the queue of that child is on another node', async () => {
+    const { fabric, node, start } = await setUp({ enableDefaultQueue: true }, 2)
+    const other = fabric.node(1)
+    await fabric.settle(other.declareQueue('workflow.order'))
+    await fabric.advance(5_000)
+    const ran: string[] = []
+    async function order(run: WorkflowRun) {
+      await run.step('charge', () => ran.push('charge'))
+      await run.step('ship', () => {
+        if (ran.push('ship') === 2) throw new Error('no van')
+      })
+    }
+    await fabric.settle(other.workflow('order', order, OPTIONS).ready)
+    node.workflow('parent', (run) => run.child('order', 'order', null), OPTIONS)
+    const parent = await start('parent')
+    await expect(fabric.settle(parent.result())).rejects.toThrow('no van')
+    let asked = 0
+    other.use({
+      before({ fun }) {
+        if (fun !== 'queue_job_retry' || ++asked !== 1) return
+        const why = 'its queue is being merged; ask again in a moment'
+        throw new JobNotYetRetryableError('workflow.order', 'o-1', why)
+      },
+    })
+    await fabric.settle(parent.retry().then(() => parent.result()))
+    expect(ran).toEqual(['charge', 'ship', 'ship'])
+    expect(asked).toBe(2)
+  })
+
   it.each([
     ['queue_job_cancel', 0, 'suspended'],
     ['queue_job_cancel', 1, 'suspended'],

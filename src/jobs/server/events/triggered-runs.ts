@@ -136,10 +136,14 @@ export class TriggeredRuns {
     return runs
   }
 
-  /** Yields the open and the failed runs. */
+  /**
+   * Yields the open and the failed runs. If failed runs are not kept, they only cause a warning,
+   * for which those of the first page are enough.
+   */
   list(workflow: string, filter: ListQuery): AsyncGenerator<ListedJob> {
     return jobsOfPages((page) => {
-      const query = { ...filter, ...page, unfinished: true }
+      const wantsFailed = page.cursor === undefined || this.#failed.areKept({ workflow })
+      const query = { ...filter, ...page, ...(wantsFailed ? { unfinished: true } : { open: true }) }
       const kwargs = { queue_name: workflowQueue(workflow), query }
       return this.#service.call('queue_job_list', kwargs, CALL) as Promise<JobPage>
     })

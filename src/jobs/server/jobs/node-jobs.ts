@@ -19,6 +19,7 @@ import {
   type JobState,
   type JobWaits,
   type QueueSendOptions,
+  RETRY_LATER,
   referenceText,
 } from '../../wire/index.ts'
 import { FailingHooks } from '../diagnosis/failing-hooks.ts'
@@ -385,7 +386,7 @@ export class NodeJobs {
       throw new JobNotYetRetryableError(
         queue.name,
         id,
-        `its queue is being merged; ask again in a moment`,
+        `its queue is being merged; ${RETRY_LATER} in a moment`,
       )
     if (job.message === undefined)
       throw new JobNotRetryableError(queue.name, id, 'its payload was not kept; submit a new job')
@@ -405,7 +406,7 @@ export class NodeJobs {
       throw new JobNotYetRetryableError(
         queue.name,
         id,
-        `its last handler is still running; ask again when that has ended`,
+        `its last handler is still running; ${RETRY_LATER} when that has ended`,
       )
     }
     await renewCancellation(queue, id)

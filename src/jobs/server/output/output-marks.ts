@@ -13,9 +13,9 @@
  * A range uses one of many *bands* of its offsets, chosen by a hash of all marks so far. An offset
  * in another band comes from an earlier job with the same id, or from before a restore.
  *
- * Writers and the storage depend on these offsets, which have room for only
- * 2,000 bands. New readers get *checked* offsets instead. Those number the chunks and marks of a
- * job without gaps, which leaves 29 bits of a safe integer for the hash.
+ * Writers and the storage depend on these offsets, which have room for only 2,000 bands. New
+ * readers get *checked* offsets instead. Those number the chunks and marks of a job without gaps,
+ * which leaves 29 bits of a safe integer for the hash.
  */
 import { hash64 } from '../../../core/base/index.ts'
 import type { JobAttempt } from '../../wire/index.ts'

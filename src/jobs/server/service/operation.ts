@@ -96,10 +96,6 @@ interface CommonInput {
   limit?: number
   max_bytes?: number | null
   target_cluster?: string | null
-  token?: string | null
-  keep_for_retry?: boolean
-  tags?: object | null
-  tell_last?: boolean
 }
 
 /**

@@ -8,6 +8,7 @@ import type { Call } from '../../../core/rpc/index.ts'
 import { commands, nearestName } from '../../../core/telemetry/index.ts'
 import {
   answeredError,
+  MISSING_FUNCTION_TEXT,
   type MpregError,
   type QueueEntry,
   RawJson,
@@ -47,7 +48,7 @@ export class QueueFunctionMissingError extends QueueUnreachableError {
 
   constructor(queue: string, node: string, fun: string) {
     const remedy = 'A Python node only accepts sends; start any other node with --enable-queue'
-    super(queue, node, `it offers no ${fun}. ${remedy}`)
+    super(queue, node, `${MISSING_FUNCTION_TEXT.write(fun)}. ${remedy}`)
     this.explanation = { missing_function: fun }
   }
 }

@@ -326,8 +326,8 @@ function withoutCopy(report: CopyReport): JobReport {
 }
 
 /**
- * Whether a holder that failed may have the caller's jobs. It cannot if it is a Python
- * node, or if it refuses the caller's cluster.
+ * Whether a holder that failed may have the caller's jobs. It cannot if it is a Python node, or if
+ * it refuses the caller's cluster.
  */
 function mayHideJobs(error: unknown): boolean {
   if (error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden) return false

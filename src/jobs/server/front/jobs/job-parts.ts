@@ -82,8 +82,8 @@ export function holdPart({ job_id: id, key }: JobHold): JobPart & { readonly id:
 
 /**
  * Returns the hold for the waiter that a message announces, if any. It ends when that waiter is
- * linked as a parent. By then, the waiter has a hold of its own.
- * `enqueueAdded` adds the same part in PostgreSQL.
+ * linked as a parent. By then, the waiter has a hold of its own. `enqueueAdded` adds the same part
+ * in PostgreSQL.
  */
 export function announcedHolds({ headers }: QueueSendOptions): JobPart[] {
   const waiter = headers?.[JOB_WAITER_HEADER]

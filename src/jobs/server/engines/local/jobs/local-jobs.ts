@@ -517,8 +517,8 @@ export class LocalJobs implements JobStore, JobMessages {
 
   /**
    * Ends jobs whose message has disappeared without notice. The store removes expired messages
-   * without reading them.
-   * The node may also have crashed just after the store had replaced the message.
+   * without reading them. The node may also have crashed just after the store had replaced the
+   * message.
    */
   #endLost(ids: Iterable<string>): void {
     const { config, isClosed, messages, reserved } = this.#state
