@@ -2,12 +2,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getRequestListener } from '@hono/node-server'
 import { tool } from 'ai'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { serveChat } from '../../../src/ai.ts'
 import { dialOverHttp } from '../../../src/core/client/http-connection.ts'
 import { connectWith } from '../../../src/index.ts'
 import { createNextNode, type NextNodeOptions } from '../../../src/next.ts'
+import { PostgresWorker } from '../../../src/node/worker/database-worker.ts'
 import { listRuns } from '../../cluster/users/users-world.ts'
 import { clientOf, newName, useDatabase } from '../../jobs/database-client/database.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
@@ -92,10 +93,13 @@ describe.runIf(isPostgresNeeded)('a serverless node', () => {
     const { id } = await workflows.start('listed', null, { user: 'ada' })
     await workflows.start('listed', null, { user: 'bob' })
     await finish()
+    using work = vi.spyOn(PostgresWorker.prototype, 'workWithin')
     const { runs } = await listRuns(client, { workflow: 'listed' })
     expect(runs).toMatchObject([{ id, state: 'completed' }])
     expect((await listRuns(client, { workflow: 'list-later' })).runs).toEqual([])
-    expect(await finish()).toEqual([])
+    // A list leaves only the tasks that close the connection.
+    await finish()
+    expect(work).not.toHaveBeenCalled()
   })
 
   it('streams the answer of a chat, resumes it after a reload, and stops it', async () => {
