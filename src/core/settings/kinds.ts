@@ -21,6 +21,8 @@ export interface Kind<Value, Input = Value> {
   readonly unit?: string
   /** Whether null is a real value of this kind, rather than meaning "not given". */
   readonly nullable?: boolean
+  /** Whether null is a mistake, rather than meaning "not given". */
+  readonly refusesNull?: boolean
   /**
    * Whether the value is secret. A secret is never displayed, and errors do not quote it even if it
    * has the wrong type.
@@ -602,7 +604,7 @@ function optionNamed(fields: Fields, key: string, place: Place): string | undefi
 }
 
 function checkField(field: AnySetting, given: unknown, place: Place): unknown {
-  if (given !== undefined && (given !== null || field.kind.nullable === true))
+  if (given !== undefined && (given !== null || field.kind.nullable || field.kind.refusesNull))
     return field.kind.check(given, place)
   return field.required
     ? place.problem('settings_missing_key', `is required: ${field.kind.name}`)

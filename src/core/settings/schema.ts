@@ -83,10 +83,9 @@ const countOrOff = refine(integer(), offBelowZero)
 const secondsOrOff = refine(seconds(), offBelowZero)
 /** A period of at least one second. A smaller value is treated as 1. */
 const secondsFromOne = refine(seconds(), (value) => Math.max(1, value))
-/** It is marked as nullable so that an explicit null is refused, and not taken as "not given". */
 const defaultsKind: Kind<'0.8'> = {
   ...oneOf(['0.8']),
-  nullable: true,
+  refusesNull: true,
   check: (raw, place) =>
     defaultsRule.holds(raw) ? '0.8' : place.badValue(`must be ${defaultsRule.wanted}`),
 }

@@ -4,7 +4,7 @@
  */
 import { setTimeout } from 'node:timers/promises'
 import { SetMetadata } from '@nestjs/common'
-import { checkAuthorize, type FunctionOptions } from '../../core/rpc/index.ts'
+import { type FunctionOptions, safeWithArguments } from '../../core/rpc/index.ts'
 import type { Node } from '../../node/app/index.ts'
 
 export type Method = (...args: unknown[]) => unknown
@@ -39,8 +39,7 @@ const SUBSCRIBERS_END_MS = 30_000
 export function MpregFunction(name?: string, options: FunctionOptions = {}): MethodDecorator {
   return mark(`function ${name} ${options.version}`, (node, handler) => {
     const guards = handler.authorizer()
-    checkAuthorize(name ?? handler.name, options.authorize)
-    const own = options.authorize ?? (() => true)
+    const own = safeWithArguments(options.authorize ?? (() => true))
     node.register(name ?? handler.name, handler.method, {
       ...options,
       thisArg: handler.instance,

@@ -4,7 +4,7 @@
  */
 
 import type { ChangesOf, PeoplesChange, SystemFunction } from '../../cluster/contract/index.ts'
-import { type Call, type Caller, checkAuthorize, knownIdentity } from '../../core/rpc/index.ts'
+import { type Call, type Caller, knownIdentity, safeWithArguments } from '../../core/rpc/index.ts'
 import { subjects } from '../../core/telemetry/index.ts'
 import type { Attempt, Audit } from './audit.ts'
 
@@ -18,8 +18,8 @@ export function recorded(
   if (changeOf === undefined) return fn
   const { name, options } = fn
   const run = fn.run as (...args: unknown[]) => unknown
-  const { authorize, withCall } = options
-  checkAuthorize(name, authorize)
+  const { withCall } = options
+  const authorize = options.authorize && safeWithArguments(options.authorize)
 
   async function record(
     { caller }: Call,

@@ -26,11 +26,12 @@ export type ToolOption =
       readonly default: number
       readonly min: number
     }
-  /** A list option can be repeated. */
+  /** A list option can be repeated. `alias` is its name in the Python project's tool. */
   | {
       readonly kind: 'list'
       readonly value: string
       readonly help: string
+      readonly alias?: string
       readonly isRequired?: true
     }
 

@@ -84,12 +84,9 @@ describe('a guard of NestJS', () => {
     expect(await refund({ user: 'admin' })).toMatch(/forbidden/i)
   })
 
-  it("does not hide that the method's own authorize would take the arguments for a flag", async () => {
+  it("does not pass the arguments to the flag of the method's own authorize", async () => {
     const authorize = (_call?: unknown, isOpen = false) => isOpen
-    await expect(start({ onMethod: [LimitGuard], authorize })).rejects.toMatchObject({
-      name: 'RegistrationError',
-      code: 'invalid_option',
-    })
+    expect(await (await start({ onMethod: [LimitGuard], authorize }))(1)).toMatch(/forbidden/i)
   })
 
   it('that is global does not run by default, and the start warns of that', async () => {

@@ -48,7 +48,7 @@ describe('the evidence harness', () => {
       'debug',
       'pytest-evidence-harness',
       ...words,
-      '--runner-arg',
+      '--pytest-arg',
       ...runnerArgs,
     ])
     await expect.poll(() => marked().length, { timeout: 60_000 }).toBeGreaterThan(1)

@@ -150,14 +150,14 @@ describe('the evidence harness', { concurrent: true }, () => {
   })
 
   it('names the failed test of a batch and stops there, and the matrix counts only that test as failed', async () => {
+    // A manifest for the Python project has these keys.
+    const ofPython = { repeat: 2, timeout: 100, pytest_args: runnerArgs }
     const file = manifest({
       tests: [MIXED],
       run_mode: 'batch',
       stop_on_failure: true,
       output_dir: folder,
-      repeat_count: 2,
-      timeout_seconds: 100,
-      runner_args: runnerArgs,
+      ...ofPython,
     })
     const { report } = await useTool(evidenceHarness, { manifest: file })
     expect(report).toMatchObject({

@@ -14,7 +14,7 @@ import {
 } from '../../base/index.ts'
 import { encodeJson, RawJson } from '../../wire/index.ts'
 import type { Call, EncodingCall, RunningCall } from '../call.ts'
-import { checkAuthorize } from './authorize.ts'
+import { safeWithArguments } from './authorize.ts'
 import {
   declaredParameters,
   type Parameter,
@@ -98,7 +98,7 @@ export interface FunctionOptions {
   readonly thisArg?: object | undefined
   /**
    * Decides whether a call is allowed. If it returns false, the caller gets a 403 error. Declare it
-   * as `(call)` or `(call, args)`.
+   * as `(call)` or `(call, args)`. A wrapper that hides its parameters may be asked twice.
    */
   readonly authorize?:
     | ((call: Call, args: readonly unknown[]) => boolean | Promise<boolean>)
@@ -165,7 +165,6 @@ export function describeFunction(
     })
   const problem = optionProblem(`function '${name}'`, options, OPTIONS)
   if (problem !== undefined) throw new RegistrationError(problem, { code: 'invalid_option' })
-  checkAuthorize(name, options.authorize)
   if (typeof target !== 'function') refuseLocalOptions(name, options)
   else if (options.cache !== undefined && isGenerator(target)) {
     throw new RegistrationError(
@@ -214,7 +213,7 @@ export function describeFunction(
     signature: signatureOf(name, parameters, options.params !== undefined),
     raw: options.raw ?? false,
     latestMs: 0,
-    authorize: options.authorize,
+    authorize: options.authorize && safeWithArguments(options.authorize),
     invoke: typeof target === 'function' ? invoker(target, options) : target.invoke,
     ended: 0,
   }

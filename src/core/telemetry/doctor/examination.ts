@@ -209,10 +209,7 @@ export function asSentence(text: string): string {
   return /[.!?…]$/.test(text) ? text : `${text}.`
 }
 
-/**
- * Returns the number of recent refusals, up to {@link ASKED_TIMES}. If the node reports no times,
- * its total count is used.
- */
+/** Returns the number of recent refusals, up to {@link ASKED_TIMES}. */
 export function timesRefused(
   exam: Pick<Examination, 'isRecent'>,
   { by, refusal: { latest_at } }: Refused,

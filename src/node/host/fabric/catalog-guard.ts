@@ -17,7 +17,7 @@ import type {
 import type { NodeHost } from '../core/node-host.ts'
 import { clustersAdmitted } from './admitted-peers.ts'
 
-/** @param isDeparted Whether a process has announced its departure. */
+/** @param isShutOut Whether a process has announced its departure, or runs an outdated release. */
 export function createCatalogGuard(
   { foreign, refusals, settings, visibility }: NodeHost,
   isShutOut: Peers['departures']['isDeparted'],

@@ -42,8 +42,11 @@ export async function declareDebugTools(debug: Command, words: readonly string[]
 }
 
 function declareTool(command: Command, tool: DebugTool): void {
-  for (const [name, option] of Object.entries(tool.options))
+  for (const [name, option] of Object.entries(tool.options)) {
     command.addOption(declared(nameOnLine(name), option))
+    if (option.kind === 'list' && option.alias !== undefined)
+      command.addOption(declared(option.alias, option).hideHelp())
+  }
   command
     .option('--output-json <file>', 'also write the report to this file')
     .option('--json', 'print only the report, as JSON')
@@ -84,7 +87,7 @@ async function run(
 }
 
 /**
- * Collects the option values for a tool. Values given under an option's older alias are merged with
+ * Collects the option values for a tool. Values given under an option's alias are merged with
  * those given under its current name.
  */
 function flagsOf(
@@ -94,7 +97,8 @@ function flagsOf(
   const flags = Object.entries(options).map(([name, option]) => {
     if (option.kind === 'switch') return [name, isOn(name, values)] as const
     if (option.kind !== 'list') return [name, values[name]] as const
-    return [name, values[name] ?? []] as const
+    const aliased = option.alias === undefined ? [] : (values[camelCase(option.alias)] ?? [])
+    return [name, [...((values[name] ?? []) as string[]), ...(aliased as string[])]] as const
   })
   return Object.fromEntries(flags) as Parameters<DebugTool['run']>[0]
 }
@@ -138,4 +142,8 @@ function numberOf(text: string, isWhole: boolean): number {
     throw new InvalidArgumentError(`Expected a ${isWhole ? 'whole number' : 'number'}.`)
   }
   return number
+}
+
+function camelCase(name: string): string {
+  return name.replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase())
 }

@@ -61,6 +61,7 @@ const options = {
     kind: 'list',
     value: 'arg',
     help: 'argument for Vitest; repeatable',
+    alias: 'pytest-arg',
   },
   env: { kind: 'list', value: 'key=value', help: 'environment variable; repeatable' },
   stopOnFailure: { kind: 'switch', help: 'stop after the first run that fails' },

@@ -47,6 +47,14 @@ export const presets: Readonly<Record<string, readonly string[]>> = {
   ],
 }
 
+/** The other names of some keys, which manifests for the Python project use. */
+const aliases: Readonly<Record<string, string>> = {
+  repeat: 'repeat_count',
+  timeout: 'timeout_seconds',
+  pytest_args: 'runner_args',
+  env: 'env_overrides',
+}
+
 type Kind = (value: unknown) => boolean
 const isTexts: Kind = (value) =>
   Array.isArray(value) && value.every((one) => typeof one === 'string')
@@ -89,15 +97,16 @@ export async function readManifest(file: string, defaults: PlanInput = {}): Prom
   const warnings: string[] = []
   const given: Record<string, unknown> = {}
   for (const [key, value] of Object.entries(document)) {
-    const member = Object.hasOwn(members, key) ? members[key as keyof Plan] : undefined
+    const name = aliases[key] ?? key
+    const member = Object.hasOwn(members, name) ? members[name as keyof Plan] : undefined
     if (member === undefined) {
-      const nearest = nearestName(key, Object.keys(members))
+      const nearest = nearestName(key, [...Object.keys(members), ...Object.keys(aliases)])
       warnings.push(
         `${file}: '${key}' is unknown and has no effect${nearest === undefined ? '' : `: did you mean '${nearest}'?`}`,
       )
     } else if (!member[0](value))
       throw argumentError(`${file}: ${key} must be ${member[1]}, and is ${JSON.stringify(value)}`)
-    else if (value !== null) given[key] = value
+    else if (value !== null) given[name] = value
   }
   return { plan: planOf({ ...defaults, ...given } as PlanInput, file), warnings }
 }

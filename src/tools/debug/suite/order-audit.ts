@@ -21,6 +21,7 @@ export const orderAudit = defineTool({
       kind: 'list',
       value: 'arg',
       help: 'argument for Vitest; repeatable',
+      alias: 'pytest-arg',
     },
     execute: countOption('also run the tests: in both orders, and in n shuffled ones', -1, -1),
     outputDir: folderOption('directory for the report', 'artifacts/debug/collection_order_audit'),
