@@ -124,7 +124,8 @@ export class Rehearsal {
     this.reads = plan.watchesReads ? new StoredReads() : undefined
     this.#queue = new ExportedQueue(run)
     this.#queue.onPause = (wakeAt) => this.#goOn(wakeAt)
-    if (plan.cancels !== undefined) this.#queue.hideCancellation()
+    // A stored run may have completed although its cancellation had been accepted.
+    if (plan.cancels !== undefined || run.state === 'completed') this.#queue.hideCancellation()
     if (plan.cancels === 'at once') this.#queue.cancel()
   }
 

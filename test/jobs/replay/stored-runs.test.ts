@@ -18,7 +18,7 @@ describe('the replay of a stored run', () => {
     ['waiting', "The code goes on with 'unlisted'."],
     ['stopped', "The code would go on with 'unlisted'."],
     ['left-work', 'The code returns [42,null], and the run returned [null,null].'],
-    ['late-cancel', 'The code ends as cancelled.'],
+    ['late-cancel', 'The code returns [42,null], as the run did.'],
   ])('finds no difference in %s', async (id, ending) => {
     const report = await replay(fileOf(id), setup, { contract })
     expect(report).toMatchObject({ differences: [], warnings: [], unreached: [], ending })
