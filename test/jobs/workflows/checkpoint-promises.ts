@@ -57,7 +57,8 @@ export function checkpointPromises(nodes: () => readonly [Node, Node]): void {
     await suspended(run)
     const kwargs = { queue_name: queue, job_id: run.id }
     const { steps } = (await sender.callWith({ kwargs }, 'queue_job_history')) as JobHistoryPage
-    expect(steps.flatMap((list) => JSON.parse(list))).toHaveLength(2)
+    // The first record is the note of the start.
+    expect(steps.flatMap((list) => JSON.parse(list))).toHaveLength(3)
     await vi.waitUntil(async () => (await checkpointsOf(queue, run.id)) === 0, 10_000)
     await run.signal('go', null)
     expect(await run.result()).toBe(1)
