@@ -371,6 +371,23 @@ describe('the packed package', () => {
     },
   )
 
+  it('has types for a contract without strict, which is how Next.js sets up a project', async () => {
+    writeFileSync(
+      path.join(project.folder, 'loose.mts'),
+      `import { createNode, defineContract } from 'mpreg'
+      import { z } from ${JSON.stringify(path.join(root, 'node_modules', 'zod', 'index.js'))}
+      const functions = { start: { params: [z.object({ pages: z.number() })] } } as const
+      const node = await createNode({}, { contract: defineContract({ functions }) })
+      node.register('start', (_call, { pages }) => pages.toFixed(0), { withCall: true })
+      // @ts-expect-error
+      await node.call('start', { pages: 'one' })`,
+    )
+    const tsc = path.join(root, 'node_modules', 'typescript', 'bin', 'tsc')
+    const options = ['--ignoreConfig', '--noEmit', '--skipLibCheck', '--strict', 'false']
+    const { stdout } = await node([tsc, ...options, '--module', 'nodenext', 'loose.mts'])
+    expect(stdout).toBe('')
+  })
+
   it.for(['commonjs', 'node16', 'nodenext'])(
     'has types for a CommonJS project with module %s',
     async (module) => {

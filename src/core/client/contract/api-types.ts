@@ -65,10 +65,13 @@ type ValueOf<Entry, S extends Side> = [Entry] extends [StandardSchema<infer In, 
  * optional.
  */
 type ArgumentsOf<Schemas, S extends Side> = Schemas extends readonly [infer First, ...infer Rest]
-  ? [[undefined, []]] extends [[ValueOf<First, S>, ArgumentsOf<Rest, S>]]
-    ? [ValueOf<First, S>?, ...ArgumentsOf<Rest, S>]
-    : [ValueOf<First, S>, ...ArgumentsOf<Rest, S>]
+  ? Prepended<ValueOf<First, S>, ArgumentsOf<Rest, S>>
   : []
+
+/** If `ArgumentsOf` itself stood in this condition, TypeScript 7 would crash without `strict`. */
+type Prepended<First, Rest extends unknown[]> = [undefined, []] extends [First, Rest]
+  ? [First?, ...Rest]
+  : [First, ...Rest]
 
 type SignatureOf<Entry, S extends Side> = Entry extends { readonly params: infer Schemas }
   ? (...args: ArgumentsOf<Schemas, S>) => DeclaredResult<Entry, 'returns'>

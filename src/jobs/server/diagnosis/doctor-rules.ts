@@ -408,7 +408,7 @@ export const queueRules = [
       `${queue.dead_letters} runs of workflow '${workflow}' have failed, and have not been retried.`,
     evidence: ({ nodes, queue }) => [countsLine(nodes, queue)],
     remedy: ({ queue }) =>
-      `If they are no longer needed, remove them with mpreg queue delete-dead-letters. Otherwise fix their error, ${repairText(queue.name, ':')}`,
+      `If they are no longer needed, remove them with mpreg act queue delete-dead-letters. Otherwise fix their error, ${repairText(queue.name, ':')}`,
     command: ({ cluster, queue }) => commands.jobList(`${cluster}/${queue.name}`, 'failed'),
     cases: { ending: 'error' },
     // Another node or a detector may see that the failures go on.
