@@ -20,16 +20,3 @@ export function withOwnMethods<T extends object>(object: T): T {
   }
   return object
 }
-
-/**
- * Gives an object an ordinary property in place of an accessor of its class. A getter that is added
- * to a released class needs a setter that calls this, because applications may assign that name.
- */
-export function shadowAccessor(object: object, name: string, value: unknown): void {
-  Object.defineProperty(object, name, {
-    value,
-    configurable: true,
-    enumerable: true,
-    writable: true,
-  })
-}

@@ -58,7 +58,7 @@ function serve(node: Node, options: ChatOptions): ChatWorker {
     throw new InvalidOptionError('the option saveBodyLate of serveChat must be true or false')
   const chats = new Chats(store, node, name)
   const service = new ChatService(node, name, chats, options)
-  const { cleanUps, hookLog: log } = lifecycleOf(node)
+  const { cleanUps, log } = lifecycleOf(node)
   // Fixed options have opened nothing for one answer.
   const abortsMovedAnswers = typeof answer === 'function'
   const answers = new OpenAnswers({ runs: chats, log, abortsMovedAnswers })

@@ -153,7 +153,7 @@ export abstract class QueueClient extends SendingClient {
     void lease.stopped.then(() => this.#running.delete(lease))
     this.adopt(lease, lease.stopped)
     const renewing = withoutSpans(() => lease.renew())
-    this.eventSender.waitFor(renewing)
+    this.events.waitFor(renewing)
     return renewing
   }
 

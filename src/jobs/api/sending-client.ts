@@ -3,7 +3,7 @@
  * and workers, so that the client that has only the database does not load that code.
  */
 
-import { currentScope, type Env, inCurrentScope, shadowAccessor } from '../../core/base/index.ts'
+import { currentScope, type Env, inCurrentScope } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions, ClientOptions } from '../../core/client/options.ts'
@@ -159,15 +159,6 @@ export abstract class SendingClient {
   }
 
   get events(): ClientEvents {
-    return this.eventSender
-  }
-
-  set events(value: ClientEvents) {
-    shadowAccessor(this, 'events', value)
-  }
-
-  /** Workflows use this, because the application may have assigned `events`. */
-  get eventSender(): ClientEvents {
     this.#events ??= new ClientEvents(this.#env, this)
     return this.#events
   }

@@ -1,4 +1,4 @@
-import { shadowAccessor, type User } from '../../core/base/index.ts'
+import type { User } from '../../core/base/index.ts'
 import { applicationTags } from '../../core/wire/browser.ts'
 import { EVENT_KEY_TAG, type Tags, tagsIn } from '../wire/browser.ts'
 import type { HookedDelivery } from './hooks/hooked-delivery.ts'
@@ -90,10 +90,6 @@ export class HandledMessage<T> implements QueuedMessage<T> {
     // Applications pass these tags on, and other work must not get the events of this run.
     const others = applicationTags(all)
     return Object.keys(others).length === 0 ? undefined : others
-  }
-
-  set tags(value: Tags | undefined) {
-    shadowAccessor(this, 'tags', value)
   }
 
   get signal(): AbortSignal {

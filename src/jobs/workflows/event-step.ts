@@ -28,7 +28,7 @@ export function eventStep(init: StepInit, event: NamedEvent): CodeStep {
     const { tags: inherited } = store.message
     const chain = chainThrough(init.host)
     const { id = idempotencyKey } = event
-    await deps.client.eventSender?.store(
+    await deps.client.events?.store(
       [{ ...event, id, tags: { ...inherited, ...event.tags } }],
       {
         chain,

@@ -26,7 +26,7 @@ export interface RunClient {
   readonly release?: string | undefined
   readonly checks: ContractChecks | undefined
   /** A replay has none, because no step acts in it. */
-  readonly eventSender?: {
+  readonly events?: {
     readonly observers: Set<EventObserver>
     store(
       events: readonly NamedEvent[],

@@ -79,7 +79,7 @@ export class Worker implements WorkflowWorker {
     }
     const triggerWatch = new TriggerWatch(driverDeps, this.#triggers)
     this.#triggerWatch = triggerWatch
-    deps.client.eventSender?.observers.add(triggerWatch)
+    deps.client.events?.observers.add(triggerWatch)
     this.#driver = new RunDriver({ ...driverDeps, triggerWatch }, define, options)
     if (options.queue?.maxInFlightPerKey && options.queue.maxOpenPerKey === undefined)
       this.#adviseOnce('open runs are not limited')
@@ -92,7 +92,7 @@ export class Worker implements WorkflowWorker {
 
   async stop(): Promise<void> {
     this.#stopping.abort()
-    this.#deps.client.eventSender?.observers.delete(this.#triggerWatch)
+    this.#deps.client.events?.observers.delete(this.#triggerWatch)
     await Promise.all([this.#consumer?.stop(), this.#spare?.stop(), this.#lease?.stop()])
     this.#driver.close()
   }

@@ -56,7 +56,7 @@ export interface HostedLifecycle {
   /** A node that stops awaits these after its consumers. They must not reject. */
   readonly cleanUps: Set<() => Promise<void>>
   /** The log for failures of the application's hooks. */
-  readonly hookLog: LogScope
+  readonly log: LogScope
   /** The same log, unless the application has assigned its own value to this name. */
   readonly log: LogScope
 }

@@ -30,7 +30,6 @@ import {
   type PresenceWatch,
   patchSwitchWarnings,
   SOFTWARE_VERSION,
-  shadowAccessor,
   withoutSpans,
 } from '../../../core/base/index.ts'
 import type { ContractChecks } from '../../../core/client/contract/checks.ts'
@@ -495,24 +494,12 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return worker
   }
 
-  get hookLog() {
-    return this.#env.log.scope('client.api')
-  }
-
   get log() {
-    return this.hookLog
-  }
-
-  set log(value) {
-    shadowAccessor(this, 'log', value)
+    return this.#env.log.scope('client.api')
   }
 
   get events(): ServerMethods['events'] {
     return this.#client.events
-  }
-
-  set events(value: ServerMethods['events']) {
-    shadowAccessor(this, 'events', value)
   }
 
   get workflows(): Node['workflows'] {
