@@ -8,7 +8,6 @@ import path from 'node:path'
 import * as fc from 'fast-check'
 import { afterAll, expect, it } from 'vitest'
 import { readEnvFiles } from '../../src/core/env-files/index.ts'
-import { sampled } from '../support/sampled.ts'
 
 const WITH_NEXT = { 'package.json': '{"dependencies":{"next":"16"}}' }
 const base = mkdtempSync(path.join(tmpdir(), 'mpreg-env-'))
@@ -79,7 +78,7 @@ it('agrees with Next.js on generated files, and leaves the environment alone', a
       if (expected) expect(read(folder, environment)).toEqual(expected)
       else expect(() => read(folder, environment)).toThrow('refers to itself')
     }),
-    { numRuns: sampled(200) },
+    { numRuns: 200 },
   )
   expect({ ...process.env }).toEqual(before)
 })

@@ -74,7 +74,7 @@ it.each(['Pino', 'Winston'] as const)(
   },
 )
 
-it('adds the ids to JSON records, and leaves text lines and earlier errors as they are', async () => {
+it('adds the ids to JSON records, and leaves text lines as they are', async () => {
   for (const logFormat of ['json', 'text'] as const) {
     const lines: string[] = []
     const settings = { ...SETTINGS, logFormat, logDebugScopes: ['server'] }
@@ -82,7 +82,7 @@ it('adds the ids to JSON records, and leaves text lines and earlier errors as th
     onTestFinished(() => node.stop())
     await node.start()
     const error = (await node.call('missing').catch((thrown) => thrown)) as MpregError
-    expect(Object.keys(error)).not.toContain('traceId')
+    expect(Object.keys(error)).toContain('traceId')
     const line = lines.find((one) => one.includes('request failed')) as string
     if (logFormat === 'text') expect(line).not.toContain(error.traceId)
     else expect(JSON.parse(line)).toMatchObject({ node: 'web-1', trace_id: error.traceId })

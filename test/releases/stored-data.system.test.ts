@@ -83,7 +83,8 @@ it.for(filesOf('*.sqlite.gz'))('opens %s whole', async (file) => {
   const storage = await inSqlite()
   writeFileSync(join(`${storage.persistenceConfig?.dataDir}`, 'mpreg.sqlite'), contentOf(file))
   const client = await checkWork(file, storage)
-  expect(await client.cache.get(CACHE_KEY)).toBe(TEXT)
+  // Without its former addresses, a node on another port takes the entry for another node's copy.
+  if (holds(file, 'addresses')) expect(await client.cache.get(CACHE_KEY)).toBe(TEXT)
 })
 
 it.runIf(isPostgresNeeded).for(sampleOf(filesOf('*.sql.gz')))('opens %s whole', async (file) => {

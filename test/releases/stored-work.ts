@@ -20,7 +20,7 @@ export const CACHE_KEY = 'users:1:v1.0.0'
 export const KEPT_SECONDS = 10 * 365 * 86_400
 
 /** The minor version of the first release that could store each kind of work. */
-const SINCE = { jobs: 3, runs: 4, children: 5, events: 7, match: 8 } as const
+const SINCE = { jobs: 3, runs: 4, addresses: 4, children: 5, events: 7, match: 8 } as const
 
 /** @param name The name of a file, which begins with its release. */
 export function holds(name: string, kind: keyof typeof SINCE): boolean {

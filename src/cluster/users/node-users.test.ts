@@ -221,10 +221,9 @@ describe.each([
   const failing = (fields: object) => () => Promise.reject(Object.assign(new Error('why'), fields))
   const open = `${subject} cannot be checked, and will be tried again:`
   const unanswered = `${open} ${hook} threw: why. If that means no, throw a`
-  const refused = `${subject} is refused: ${hook} threw: why. If that means an outage, throw a`
 
   it.each<[string, () => Promise<never>, string[]]>([
-    ['an error', failing({}), [hook === 'authenticate' ? refused : unanswered]],
+    ['an error', failing({}), [unanswered]],
     ['a network error', failing({ code: 'ECONNRESET' }), [unanswered]],
     ['an outage', failing({ code: 'login_unavailable' }), [`${open} why`]],
     ['a timeout', () => new Promise(() => {}), [`${open} ${hook} did not return within 8 s`]],

@@ -52,7 +52,7 @@ describe('an error of a hook', () => {
 
 describe('an error that is neither a known refusal nor a known outage', () => {
   it.each([new Error('secret'), undefined])(
-    'refuses a login, and leaves a topic open: %s',
+    'leaves a login and a topic open: %s',
     async (error) => {
       const fail = () => Promise.reject(error)
       const { host, logIn, url } = await startSite({
@@ -60,10 +60,10 @@ describe('an error that is neither a known refusal nor a known outage', () => {
         canSubscribe: fail,
         gateway: { functions: ['echo'] },
       })
-      const refusal = { status: 401, reason: 'the login was not accepted' }
-      await expect(connect({ url, authToken: 'fails' })).rejects.toMatchObject(refusal)
+      const outage = { status: 503, reason: 'the login cannot be checked right now' }
+      await expect(connect({ url, authToken: 'fails' })).rejects.toMatchObject(outage)
       const response = await post(`http://${host}/api/echo`, [1], { authorization: 'Bearer fails' })
-      expect(response.status).toBe(401)
+      expect(response.status).toBe(503)
       const subscribing = (await logIn(ADA)).subscribe('room', () => {})
       await expect(subscribing).rejects.toMatchObject({ isTemporary: true })
     },

@@ -30,7 +30,7 @@ it('tells the hook the owner, and does not ask about own runs or other queues', 
   expect(canFollow.mock.calls).toEqual([
     [
       { id: 'bob', data: { team: 7 } },
-      { queue: 'workflow.import', workflow: 'import', id: other?.id, owner: 'ada' },
+      { queue: 'workflow.import', workflow: 'import', id: other?.id, owner: 'ada', tags: {} },
     ],
   ])
 })

@@ -155,7 +155,8 @@ describe.each([
     })
     await expect(open({ url, authToken: 'other' })).rejects.toMatchObject({
       ...refusal,
-      reason: 'the login was not accepted',
+      status: 503,
+      reason: 'the login cannot be checked right now',
     })
   })
 

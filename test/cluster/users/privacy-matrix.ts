@@ -192,7 +192,10 @@ const WAYS: Readonly<Record<string, Way>> = {
   async 'cancelling a run'({ runs, worker }, { client }, owner) {
     const id = runs.get(owner)?.waiting ?? ''
     await client.workflows.get('review', id).cancel()
-    const { state } = await worker.workflows.get('review', id).status()
+    const run = worker.workflows.get('review', id)
+    // The run ends once a worker has unwound it.
+    await run.result().catch(() => {})
+    const { state } = await run.status()
     return state === 'cancelled' && secretOf(owner)
   },
 }

@@ -1,7 +1,6 @@
 import { Buffer } from 'node:buffer'
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { sampled } from '../../../../test/support/sampled.ts'
 import { JoinedText } from './joined-text.ts'
 
 it('a joined text contains all its parts, however long they are, and is empty after it is taken', async () => {
@@ -24,7 +23,7 @@ it('a joined text contains all its parts, however long they are, and is empty af
       }
       expect(text.take()).toBe(parts.map(({ added, times }) => `${added.repeat(times)},`).join(''))
     }),
-    { numRuns: sampled(20) },
+    { numRuns: 20 },
   )
   expect(text.take()).toBe('')
 })

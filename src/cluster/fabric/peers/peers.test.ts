@@ -39,7 +39,7 @@ function fakeCatalog() {
   const notify = (added: NodeEntry[], removed: NodeEntry[], kind: string): void => {
     const node_removals = removed.map(({ node_id, cluster_id }) => ({ node_id, cluster_id }))
     for (const observer of observers)
-      observer({ delta: { nodes: added, node_removals }, source: { kind }, now: 0 })
+      observer({ delta: { nodes: added, node_removals, functions: [] }, source: { kind }, now: 0 })
   }
   const catalog: PeersDeps['catalog'] = {
     instanceOf: () => undefined,

@@ -89,7 +89,7 @@ describe('a Merkle tree', () => {
           expect(tree.append(bytes('more')).verify(proof)).toBe(false)
         },
       ),
-      { numRuns: sampled(50) },
+      { numRuns: 50 },
     )
     expect(() => treeOf().proof(0)).toThrow(RangeError)
     expect(() => treeOf('').proof(0)).toThrow('Leaf data cannot be empty')

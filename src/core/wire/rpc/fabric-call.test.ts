@@ -96,7 +96,7 @@ describe('call frames, read in one pass', () => {
           expect(scanCallPayload(scan.message.payload)).toEqual(payload)
         },
       ),
-      { numRuns: sampled(2000) },
+      { numRuns: 2000 },
     )
     expect(read).toBeGreaterThan(100)
   })

@@ -1,6 +1,5 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { sampled } from '../../../../test/support/sampled.ts'
 import { encodeJson, parseJson } from '../codec/json.ts'
 import { CALL_LABEL, encodePlainCall, scanPlainResult } from './plain-call.ts'
 import { decodeRpcRequest, encodeSingleResult, scanRpcRequest } from './rpc.ts'
@@ -51,7 +50,7 @@ describe('a plain call', () => {
         scanned++
         expect(request).toEqual(decodeRpcRequest(JSON.parse(text), text))
       }),
-      { numRuns: sampled(500) },
+      { numRuns: 500 },
     )
     expect(scanned).toBeGreaterThan(50)
   })
@@ -69,7 +68,7 @@ describe('the result of a plain call', () => {
         const { r, u } = parseJson(text) as Record<string, unknown>
         expect(result).toEqual({ r, u })
       }),
-      { numRuns: sampled(500) },
+      { numRuns: 500 },
     )
     expect(scanned).toBeGreaterThan(50)
   })

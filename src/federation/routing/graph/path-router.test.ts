@@ -2,7 +2,6 @@ import * as fc from 'fast-check'
 import { DirectedGraph } from 'graphology'
 import { dijkstra } from 'graphology-shortest-path'
 import { describe, expect, it } from 'vitest'
-import { sampled } from '../../../../test/support/sampled.ts'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { type EdgeMetrics, FederationGraph } from './federation-graph.ts'
 import { type Path, PathRouter } from './path-router.ts'
@@ -257,7 +256,7 @@ describe('equal-cost paths', () => {
         const rest: Path | null = dijkstra.bidirectional(oracle, 'a', 'g', 'cost')
         if (rest !== null) expect(costOf(rest)).toBeGreaterThan(lowest)
       }),
-      { numRuns: sampled(1_000) },
+      { numRuns: 1_000 },
     )
     expect(several).toBeGreaterThan(100)
   })
