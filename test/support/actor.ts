@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import type { SettingsInput } from '../../src/node/app/index.ts'
-import { type Request } from './actor-process.ts'
+import type { Request } from './actor-process.ts'
 
 const PROGRAM = fileURLToPath(new URL('./actor-process.ts', import.meta.url))
 
