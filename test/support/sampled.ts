@@ -23,8 +23,8 @@ export function sampleOf<T>(cases: readonly T[]): T[] {
 }
 
 /**
- * Samples the tests of the enclosing `describe`, which must not depend on each other. Use it where a
- * large suite also runs whole on another storage, and call it before the suite's other hooks.
+ * Samples the tests of the enclosing `describe`, which must not depend on each other. Use it where
+ * a large suite also runs whole on another storage, and call it before the suite's other hooks.
  */
 export function sampleTests(): void {
   let at = 0

@@ -28,13 +28,10 @@ export function eventStep(init: StepInit, event: NamedEvent): CodeStep {
     const { tags: inherited } = store.message
     const chain = chainThrough(init.host)
     const { id = idempotencyKey } = event
-    await deps.client.events?.store(
-      [{ ...event, id, tags: { ...inherited, ...event.tags } }],
-      {
-        chain,
-        token: deliveryText(init.host),
-      },
-    )
+    await deps.client.events?.store([{ ...event, id, tags: { ...inherited, ...event.tags } }], {
+      chain,
+      token: deliveryText(init.host),
+    })
     return id
   }
   return new CodeStep(init, send, RETRIES)

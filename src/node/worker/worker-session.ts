@@ -3,7 +3,7 @@
  * declaration. Nothing of a session survives its end, so a freeze leaves no stale state.
  */
 
-import { type Cancel, type Env, type Timers, type TokenBucket } from '../../core/base/index.ts'
+import type { Cancel, Env, Timers, TokenBucket } from '../../core/base/index.ts'
 import { ownProgram, releaseIn } from '../../core/platform/program-name.ts'
 import { directAnswer } from '../../core/rpc/calls.ts'
 import { type NotifierConfig, type WorkOrigin, WorkTable } from '../../core/telemetry/index.ts'

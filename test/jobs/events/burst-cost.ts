@@ -1,7 +1,7 @@
 /** Counts the statements with which a node on PostgreSQL turns a burst of events into runs. */
 import { expect, vi } from 'vitest'
 import { PostgresConnection } from '../../../src/core/storage/postgres/connection.ts'
-import * as mpreg from '../../../src/index.ts'
+import type * as mpreg from '../../../src/index.ts'
 import { startNode } from '../../support/nodes.ts'
 import { DAY } from './model.ts'
 

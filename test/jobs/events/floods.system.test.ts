@@ -1,7 +1,7 @@
 /** Floods with real storages. */
 import { setTimeout } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import * as mpreg from '../../../src/index.ts'
+import type * as mpreg from '../../../src/index.ts'
 import { PostgresQueueTables } from '../../../src/jobs/storage/postgres/queues.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { inSqlite, startNode } from '../../support/nodes.ts'

@@ -2,7 +2,7 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import * as present from '../../../src/index.ts'
+import type * as present from '../../../src/index.ts'
 import {
   connect,
   createNode,

@@ -1,6 +1,6 @@
 /** What a stopping node with SQLite has stored for a run wakes that run after the restart. */
 import { expect, it, onTestFinished, vi } from 'vitest'
-import * as mpreg from '../../../src/index.ts'
+import type * as mpreg from '../../../src/index.ts'
 import { JobRecords } from '../../../src/jobs/server/engines/local/jobs/job-records.ts'
 import { inSqlite, startNode } from '../../support/nodes.ts'
 

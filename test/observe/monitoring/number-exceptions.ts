@@ -305,7 +305,8 @@ export const ELSEWHERE: readonly Elsewhere[] = [
  * been refused.
  */
 export const NOT_ALWAYS_THERE: readonly string[] = [
-  // These describe a link that was closed, a stall beside busy threads or garbage collection, and calls that time out.
+  // These describe a link that was closed, a stall beside busy threads or garbage collection, and
+  // calls that time out.
   ...on(
     '/diagnosis',
     'diagnosis.',

@@ -1,7 +1,7 @@
 /** The storage in which a node keeps its state, as configured by its settings. */
 
 import type { StorageSettings } from '../../../cluster/persistence/index.ts'
-import { type Env } from '../../../core/base/index.ts'
+import type { Env } from '../../../core/base/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { QueueStorage } from '../../../jobs/storage/index.ts'
 import type { Machine } from '../runtime/machine.ts'

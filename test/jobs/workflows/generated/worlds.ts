@@ -59,8 +59,8 @@ export function stragglingMs({ random }: Env): number {
 /** A queue from before a restart is not merged by itself, so this acts as its operator. */
 function keepMerging({ timers }: Env, nodeAt: World['node']): Cancel {
   return timers.every(2_000, () => {
+    // The next round repeats a request that has failed.
     for (const node of [0, 1].map(nodeAt))
-      // The next round repeats a request that has failed.
       for (const { name } of node?.diagnosis().set_aside_queues ?? [])
         node?.call('queue_merge', name).catch(() => {})
   })
