@@ -104,7 +104,7 @@ it.for(STORAGES)(
       return startProgram('application.ts', { entry, settings, effectsFile, peers, hasOpenWork })
     }
 
-    const nodes = []
+    const nodes: Awaited<ReturnType<typeof deploy>>[] = []
     for (const at of NAMES.keys()) nodes.push(await deploy(at, old, at))
     const traffic = await Promise.all(
       Object.entries({ old, new: NEW }).map(([name, entry]) =>

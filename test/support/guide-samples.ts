@@ -50,7 +50,7 @@ export function samplesOf(page: string): readonly Sample[] {
   return samplesIn(readFileSync(path.join(root, page), 'utf8'))
 }
 
-export function samplesIn(text: string): readonly Sample[] {
+function samplesIn(text: string): readonly Sample[] {
   return [...text.matchAll(/^```ts\n(.*?)^```\n(?:\n```output\n(.*?)```)?/gms)].map(
     ({ 1: source = '', 2: output = '', index: at }, index) => ({
       title:

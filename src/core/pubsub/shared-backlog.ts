@@ -164,13 +164,13 @@ export class SharedBacklog {
       else if (!this.#deps.isOfCluster(from))
         throw new FrameError('', 'is from another cluster, which gets no backlog')
       else if ('check' in frame) this.links.receive(from, frame)
-      else this.#deps.send(from, backlogFrame(this.#answerTo(from, frame)))
+      else this.#deps.send(from, backlogFrame(this.#answerTo(frame)))
     } catch (error) {
       this.#log.warn(`backlog frame skipped from=${from} reason=${errorLine(error)}`)
     }
   }
 
-  #answerTo(from: string, { id, patterns, seconds }: BacklogRequest): BacklogAnswer {
+  #answerTo({ id, patterns, seconds }: BacklogRequest): BacklogAnswer {
     const texts: string[] = []
     let characters = 0
     const kept = this.#deps.exchange.keptFor(patterns, seconds).reverse()

@@ -279,6 +279,7 @@ export interface ServerRun {
 /**
  * Starts a node. The first SIGINT or SIGTERM stops it cleanly, even during startup, and a second
  * one ends the process immediately.
+ * @internal
  */
 export function runUntilSignal(node: Node): ServerRun {
   const started = node.start()

@@ -220,11 +220,10 @@ export async function compareAnswers(seeds: readonly number[]): Promise<Set<stri
   const covered = new Set<string>()
 
   async function compare(seed: number, limitMs: number): Promise<void> {
-    const samples = await fc.sample(plans, {
+    const samples = await fc.sample(fc.noBias(plans), {
       // Neighbouring seeds would choose similar options.
       seed: Math.imul(seed + 1, 0x9e3779b1),
       numRuns: 1,
-      plugins: [fc.unbiased()],
     })
     const { faults, isUsed, rounds } = samples[0] ?? expect.unreachable()
     const endings = Object.keys(ENDINGS) as Plan['ending'][]

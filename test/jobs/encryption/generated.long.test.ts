@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, it } from 'vitest'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { rentPostgres } from '../../node/storage/rented-postgres.ts'
 import { seeds } from '../../support/sweeps.ts'

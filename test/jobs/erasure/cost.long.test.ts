@@ -4,7 +4,6 @@
  */
 import { Client } from 'pg'
 import { expect, it } from 'vitest'
-import * as mpreg from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { inPostgres, startNode } from '../../support/nodes.ts'

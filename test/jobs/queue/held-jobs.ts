@@ -11,10 +11,10 @@ import { jobWaiterHeaders } from '../../../src/jobs/wire/index.ts'
 import { addQueue } from '../../support/add-queue.ts'
 import { start, stopAll } from './job-nodes.ts'
 
-export const WAIT = { timeout: 100_000, interval: 100 }
+const WAIT = { timeout: 100_000, interval: 100 }
 
 /** Resolves when a job that ends now has been pruned, so that no earlier one is left by chance. */
-export async function pruneAll(node: Node, queue: string): Promise<void> {
+async function pruneAll(node: Node, queue: string): Promise<void> {
   const [probe, last] = [await node.submit(queue, 'probe'), await node.submit(queue, 'last')]
   await last.cancel()
   await probe.cancel()
@@ -25,7 +25,7 @@ export async function pruneAll(node: Node, queue: string): Promise<void> {
 }
 
 /** Completes the waiting jobs of a queue with their payloads, and returns their messages. */
-export async function completeAll(node: Node, queue: string, count: number) {
+async function completeAll(node: Node, queue: string, count: number) {
   const messages: { readonly headers: object }[] = []
   await using _consumer = node.consume(queue, (message) => {
     messages.push(message)
@@ -35,7 +35,7 @@ export async function completeAll(node: Node, queue: string, count: number) {
   return messages
 }
 
-export async function statesOf(jobs: Readonly<Record<string, Job>>) {
+async function statesOf(jobs: Readonly<Record<string, Job>>) {
   const states = Object.entries(jobs).map(async ([name, job]) => [name, (await job.status()).state])
   return Object.fromEntries(await Promise.all(states))
 }

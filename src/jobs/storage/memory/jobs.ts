@@ -186,10 +186,7 @@ export class MemoryJobs implements JobTable {
     const jobs = this.#of(queue)
     const kept = () => jobs.ended.size + jobs.released.size
     let [dropped, spared] = [0, 0]
-    for (const { row } of jobs.held) {
-      if (row.sinceMs > holdsEndedUntilMs) break
-      this.#setRow(queue, row.id, row)
-    }
+    this.#endHolds(queue, holdsEndedUntilMs)
     if (jobs.hasUnsorted) sortByEnd(jobs.released)
     jobs.hasUnsorted = false
     let isHeldAgain = false
@@ -212,6 +209,13 @@ export class MemoryJobs implements JobTable {
       }
     if (isHeldAgain) sortByEnd(jobs.held)
     return { kept: kept(), spared, dropped, isMore: false }
+  }
+
+  #endHolds(queue: string, endedUntilMs: number): void {
+    for (const { row } of this.#of(queue).held) {
+      if (row.sinceMs > endedUntilMs) break
+      this.#setRow(queue, row.id, row)
+    }
   }
 
   countSetAside(queue: string): number {

@@ -57,8 +57,6 @@ export interface HostedLifecycle {
   readonly cleanUps: Set<() => Promise<void>>
   /** The log for failures of the application's hooks. */
   readonly log: LogScope
-  /** The same log, unless the application has assigned its own value to this name. */
-  readonly log: LogScope
 }
 
 export function lifecycleOf(node: Node): HostedLifecycle {

@@ -177,15 +177,7 @@ export class NodeHost {
       { clock: env.clock, refusals, includedRights, isBuiltin: builtins.isBuiltin },
       settings,
     )
-    this.exchange = new TopicExchange(env, {
-      full: () => this.#limitError(),
-      backlog: {
-        bytesMax: settings.pubsubBacklogBytesMax,
-        retentionSeconds: settings.pubsubBacklogRetentionSeconds,
-        messagesPerTopicMax: settings.pubsubBacklogMessagesPerTopicMax,
-      },
-      subscriptionsPerOwnerMax: settings.pubsubSubscriptionsPerConnectionMax,
-    })
+    this.exchange = this.#createExchange()
     this.meters = this.#createMeters(deps)
     this.sessionRecords = new SessionRecords({
       env,
@@ -303,6 +295,19 @@ export class NodeHost {
   #limitError(): string | undefined {
     if (this.registry.size + this.exchange.subscriptionCount < OFFERED_MAX) return undefined
     return `this node has ${OFFERED_MAX} functions and subscriptions, which is the most that other nodes accept from one node. Use patterns, or add a node`
+  }
+
+  #createExchange(): TopicExchange {
+    const { env, settings } = this
+    return new TopicExchange(env, {
+      full: () => this.#limitError(),
+      backlog: {
+        bytesMax: settings.pubsubBacklogBytesMax,
+        retentionSeconds: settings.pubsubBacklogRetentionSeconds,
+        messagesPerTopicMax: settings.pubsubBacklogMessagesPerTopicMax,
+      },
+      subscriptionsPerOwnerMax: settings.pubsubSubscriptionsPerConnectionMax,
+    })
   }
 
   #createMeters(deps: HostDeps): Meters | undefined {

@@ -49,6 +49,7 @@ type ChurnFlags = FlagsOf<typeof options>
  * Replaces nodes in a running fabric and reports whether the first node notices.
  *
  * @param leave Ends a node. Tests can pass their own implementation.
+ * @internal
  */
 export async function traceChurn(flags: ChurnFlags, run: ToolRun, leave: Leave) {
   const { initialSize, repeat, replacements } = flags

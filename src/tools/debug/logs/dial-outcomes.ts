@@ -29,6 +29,7 @@ const failureClasses = [
 
 type DialOutcomes = ReturnType<ReturnType<typeof createDialOutcomes>['report']>
 
+/** @internal */
 export function createDialOutcomes() {
   const successes = createDurations()
   const failures = createDurations()

@@ -34,6 +34,7 @@ const STARVING = { dueMin: 10, selectedMax: 2 }
 
 type DialPressure = ReturnType<ReturnType<typeof createDialPressure>['report']>
 
+/** @internal */
 export function createDialPressure(criteria: RoundCriteria) {
   const selection = new RoundSelection(criteria)
   const low = createSums()

@@ -23,6 +23,7 @@ export const dialSaturation = defineTool({
 
 type DialSaturation = ReturnType<ReturnType<typeof createDialSaturation>['report']>
 
+/** @internal */
 export function createDialSaturation(options: {
   readonly minTargets: number
   readonly topNodes: number

@@ -126,6 +126,7 @@ async function startedWithin(
   return problem
 }
 
+/** @internal */
 export type GroupSnapshot = ReturnType<ReturnType<typeof createSamples>['take']>
 
 function createSamples(lab: GroupLab, intervalSeconds: number) {

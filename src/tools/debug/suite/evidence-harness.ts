@@ -137,6 +137,7 @@ export interface EvidenceRun extends Spec {
   readonly passed: boolean
 }
 
+/** @internal */
 export async function gatherEvidence(plan: Plan, { say, signal }: ToolRun): Promise<Finding> {
   vitestFolder()
   const folder = openSession(plan.output_dir)

@@ -66,6 +66,7 @@ type End =
   | { readonly kind: 'ended'; readonly exitCode: number | null }
   | { readonly kind: 'stalled' | 'timed out' }
 
+/** @internal */
 export async function watchForStall(
   plan: Plan,
   limits: StallFlags,

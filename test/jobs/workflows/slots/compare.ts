@@ -35,7 +35,7 @@ type Operation = typeof operations extends fc.Arbitrary<infer One> ? One : never
 export async function checkSlots(open: OpenWorld, seed: number, numRuns = 80): Promise<void> {
   const world = await open(seed, false)
   try {
-    const all = await fc.sample(operations, { seed, numRuns, plugins: [fc.unbiased()] })
+    const all = await fc.sample(fc.noBias(operations), { seed, numRuns })
     await world.settle(new Comparison(world).run(all, seed % 3 === 0 ? null : seed % 3))
   } finally {
     await world.close()
