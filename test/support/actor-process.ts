@@ -3,8 +3,9 @@
  * URL of the package's entry point.
  */
 import type * as Package from '../../src/index.ts'
+import { addQueue } from './add-queue.ts'
 
-/** It names a method of the node or of its queues. `start` of the program creates the node. */
+/** It names a method of the node, of its queues, or of `program` below. */
 export interface Request {
   readonly of: 'node' | 'queues' | 'program'
   readonly method: string
@@ -17,6 +18,7 @@ const { createNode } = (await import(process.argv[2] as string)) as typeof Packa
 let node: Package.Node | undefined
 
 const program = {
+  addQueue: (name: string) => addQueue(node as Package.Node, name),
   async start(settings: Package.SettingsInput) {
     node = await createNode(settings)
     await node.start()

@@ -74,7 +74,7 @@ it('an action interrupted by a kill is completed once after the restart, as its 
   }
 
   const node = await start()
-  await node.ask('node', 'declareQueue', 'mails')
+  await node.ask('program', 'addQueue', 'mails')
   for (let number = 0; number < MESSAGES; number++)
     void node.ask('node', 'send', 'mails', { number })
   await vi.waitFor(async () => expect(await waiting(node)).toBe(MESSAGES), WAIT)
@@ -85,7 +85,7 @@ it('an action interrupted by a kill is completed once after the restart, as its 
   // The other queue accepts some of the messages and never answers for the rest, so the move cannot
   // finish before the node is killed.
   const { promise: isInTheMiddle, resolve } = Promise.withResolvers<void>()
-  const { enqueue } = letters
+  const enqueue = letters.enqueue.bind(letters)
   let sent = 0
   vi.spyOn(letters, 'enqueue').mockImplementation((...message) => {
     sent++
