@@ -28,11 +28,13 @@ import type { Liveness, PeersDeps, PeersOptions, RoleHandler } from './ports.ts'
 
 type Json = Record<string, unknown>
 
+type Change = DirectoryChange & { readonly delta: { readonly functions: readonly FunctionEntry[] } }
+
 /**
  * Creates the parts of a catalog that this module needs: nodes, functions, observers and departure.
  */
 function fakeCatalog() {
-  const observers: ((change: DirectoryChange) => void)[] = []
+  const observers: ((change: Change) => void)[] = []
   const nodes = new Map<string, NodeEntry>()
   const functions = new Map<string, FunctionEntry[]>()
   const departed: string[] = []
@@ -44,7 +46,7 @@ function fakeCatalog() {
   const catalog: PeersDeps['catalog'] = {
     instanceOf: () => undefined,
     observe(observer) {
-      observers.push(observer as (change: DirectoryChange) => void)
+      observers.push(observer as (change: Change) => void)
       return () => {}
     },
     departNode(nodeId) {
