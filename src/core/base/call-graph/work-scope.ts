@@ -102,7 +102,10 @@ function createStorage(): ScopeStorage | undefined {
   return hooks && new hooks.AsyncLocalStorage()
 }
 
-const storage = /* @__PURE__ */ createStorage()
+/**
+ * The first scope creates it. A bundler can then drop all uses of scopes from a page without any.
+ */
+let storage: ScopeStorage | undefined
 /** The scope whose function is on the stack now. */
 let running: WorkScope | undefined
 
@@ -126,6 +129,7 @@ export function runInScope<T>(scope: WorkScope, site: WorkSite, work: () => T): 
  */
 export function enterScope(scope: WorkScope): void {
   scope.isFollowed = true
+  storage ??= createStorage()
   storage?.enterWith(cellOf(scope))
 }
 
@@ -170,6 +174,7 @@ export function resumeScope<T>(scope: WorkScope | undefined, work: () => T): T {
 }
 
 function follow<T>(scope: WorkScope, work: () => T): T {
+  storage ??= createStorage()
   if (storage === undefined) return work()
   scope.isFollowed = true
   return storage.run(cellOf(scope), work)
