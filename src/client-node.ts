@@ -65,8 +65,6 @@ export function connect<A extends Api = never>(
 export function connect<F = Functions>(
   target: string | ClientOptions,
 ): Promise<Client<F> & ServerMethods>
-/** A mock of this function takes its type from the last overload, which therefore never grows. */
-export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
   refuseDatabase(target)
   const options = connectOptions(target, second)
@@ -99,10 +97,6 @@ export function connectCluster<A extends Api = never>(
 export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
 ): Promise<ClusterClient<F> & ServerMethods>
-/** A mock of this function takes its type from the last overload, which therefore never grows. */
-export function connectCluster<F = Functions>(
-  options: ClusterClientOptions,
-): Promise<ClusterClient<F>>
 export async function connectCluster(options: ClusterClientOptions): Promise<unknown> {
   return (
     substituteOf(options) ??

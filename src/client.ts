@@ -262,8 +262,6 @@ export function connect<A extends Api = never>(
 export function connect<F = Functions>(
   target: string | ClientOptions,
 ): Promise<Client<F> & RunListing>
-/** A mock of this function takes its type from the last overload, which therefore never grows. */
-export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
   return connectWith(dialNativeWebSocket, connectOptions(target, second))
 }
@@ -291,10 +289,6 @@ export function connectCluster<A extends Api = never>(
 export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
 ): Promise<ClusterClient<F> & RunListing>
-/** A mock of this function takes its type from the last overload, which therefore never grows. */
-export function connectCluster<F = Functions>(
-  options: ClusterClientOptions,
-): Promise<ClusterClient<F>>
 export function connectCluster(options: ClusterClientOptions): Promise<unknown> {
   return connectClusterWith(dialNativeWebSocket, options)
 }

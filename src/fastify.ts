@@ -94,7 +94,7 @@ async function plugin(app: FastifyInstance, given: FastifyMpregOptions): Promise
   // registered earlier.
   app.addHook('onClose', () => node.stop())
   const { pluginTimeout = 0 } = app.initialConfig
-  if (pluginTimeout > 0) await startWithin(node, pluginTimeout, performance.now() - beganMs)
+  if (pluginTimeout > 0) await startWithin(node, pluginTimeout, beganMs)
   else await startUnlessRunning(node)
 }
 
@@ -103,16 +103,17 @@ async function plugin(app: FastifyInstance, given: FastifyMpregOptions): Promise
  * This fails first, with the cause and the remedy. The wait for the database gets only half of the
  * time, because a parent plugin may have used an unknown part of it.
  */
-async function startWithin(node: Node, limitMs: number, usedMs: number): Promise<void> {
+async function startWithin(node: Node, limitMs: number, beganMs: number): Promise<void> {
   const advice = `the node has not started within Fastify's pluginTimeout of ${limitMs} ms. To let it wait for its storage, create the application with fastify({ pluginTimeout: 0 })`
   const { timers } = createLiteEnv({ log: consoleLogWith() })
+  const msUntil = (afterMs: number): number => Math.max(0, beganMs + afterMs - performance.now())
   let isWaitOver = false
-  const cancel = timers.after(Math.max(0, limitMs / 2 - usedMs), () => {
+  const cancel = timers.after(msUntil(limitMs / 2), () => {
     isWaitOver = true
     lifecycleOf(node).skipDatabaseWait()
   })
   const late = () => Object.assign(new Error(advice), { code: 'FST_ERR_PLUGIN_TIMEOUT' })
-  const leftMs = Math.max(0, limitMs - usedMs - TIMEOUT_MARGIN_MS)
+  const leftMs = msUntil(limitMs - TIMEOUT_MARGIN_MS)
   try {
     await withTimeLimit(timers, leftMs, () => startUnlessRunning(node), late)
   } catch (cause) {

@@ -6,7 +6,6 @@ import './core/platform/node-version.ts'
 import type { Api, Contract } from './client.ts'
 import { substituteFor } from './core/base/index.ts'
 import type { WhereNamed } from './core/client/contract/api-types.ts'
-import type { DatabaseClient, DatabaseClientOptions } from './jobs/database-client/index.ts'
 import {
   connectWorker,
   type DatabaseWorker,
@@ -90,8 +89,6 @@ export function connect<A extends Api = never>(
 ): Promise<DatabaseWorker<NoInfer<A>>>
 /** Creates a client that accepts any names and values. */
 export function connect(target: string | DatabaseWorkerOptions): Promise<UntypedDatabaseWorker>
-/** A mock of this function takes its type from the last overload, which therefore never grows. */
-export function connect(target: string | DatabaseClientOptions): Promise<DatabaseClient>
 export async function connect(target: string | DatabaseWorkerOptions): Promise<unknown> {
   const { contract, defaults, encryption }: DatabaseWorkerOptions = Object(target)
   return substituteFor({ contract, defaults, encryption }) ?? connectWorker(target)

@@ -10,7 +10,7 @@ it('has a section for every value that the package exports', () => {
 })
 
 it('shows overloads and public members, but neither bodies nor private members', () => {
-  expect(pages.get('api/client.md')).toContain('function connect<C extends Contract, ')
+  expect(pages.get('api/client.md')).toContain('function connect<C extends Contract>(')
   expect(pages.get('api/client.md')).toContain('class CommandNotFoundError extends RpcError {')
   expect(text).not.toMatch(/^\s+(?:return |(?:readonly )?#\w+)/m)
 })

@@ -14,7 +14,6 @@ const RELEASED = [
   'core Subscription',
   'extras Proposal',
   'extras ProposalStatus',
-  'jobs Queue',
 ]
 
 const DECLARATION = /^export (?:declare )?(?:abstract )?(?:class|interface|type) (\w+)/gm

@@ -1,7 +1,6 @@
 /** Defines the workflow of a chat, and the functions that a browser calls. */
 
 import type { ToolSet } from 'ai'
-import type { WorkflowWorker } from '../../client.ts'
 import type { User } from '../../core/base/index.ts'
 import type { Call } from '../../core/rpc/index.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
@@ -31,11 +30,6 @@ export function serveChat<Tools extends ToolSet = ToolSet>(
   node: Pick<Node, 'untyped'>,
   options: ChatOptions<Tools>,
 ): ChatWorker
-/** A mock of this function takes its type from the last overload, which therefore never grows. */
-export function serveChat<Tools extends ToolSet = ToolSet>(
-  node: Pick<Node, 'untyped'>,
-  options: ChatOptions<Tools>,
-): WorkflowWorker
 export function serveChat(node: Pick<Node, 'untyped'>, options: object): ChatWorker {
   checkSdkVersion()
   if (typeof node?.untyped?.register !== 'function')

@@ -45,8 +45,6 @@ export function createNextNode<A extends Contract>(
 export function createNextNode(
   options?: NextNodeOptions<Node & ServerMethods>,
 ): NextNode<Node & ServerMethods>
-/** A mock of this function takes its type from the last overload, which therefore never grows. */
-export function createNextNode(options?: NextNodeOptions): NextNode
 export function createNextNode(given: object = {}): unknown {
   const options = given as KeptOptions
   const problem =

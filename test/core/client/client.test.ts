@@ -236,17 +236,17 @@ describe('failures', () => {
     await expect(connect('gopher://x')).rejects.toThrow('Unsupported transport protocol: gopher')
   })
 
-  it('do not follow from an invalid option after the URL, which only causes a warning', async () => {
-    const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
-    for (const dial of [connect, connectInBrowser]) {
+  it('name an invalid option after the URL', async () => {
+    const dials: ((url: string) => Promise<unknown>)[] = [connect, connectInBrowser]
+    for (const dial of dials) {
       const connecting = Reflect.apply(dial, undefined, ['gopher://x', { timeoutMs: -1 }])
-      await expect(connecting).rejects.toThrow('Unsupported transport protocol')
-      expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("'timeoutMs'"))
-      warn.mockClear()
+      await expect(connecting).rejects.toMatchObject({
+        name: 'InvalidOptionError',
+        message: expect.stringContaining("'timeoutMs'"),
+      })
       // `map` passes an index as the second argument.
       await expect(['gopher://x'].map(dial)[0]).rejects.toThrow('Unsupported transport protocol')
     }
-    warn.mockRestore()
   })
 
   it('of a closed client say that it is closed', async () => {

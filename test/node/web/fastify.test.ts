@@ -46,7 +46,8 @@ describe('the Fastify plugin', () => {
   it('says what to do if any other start outlasts the time that Fastify allows', async () => {
     const node = await createQuietNode()
     node.start = () => new Promise(() => {})
-    const app = fastify({ pluginTimeout: 500 }).register(fastifyMpreg, { node })
+    // After a stall, Node.js runs all timers of one duration together, even before an earlier one.
+    const app = fastify({ pluginTimeout: 517 }).register(fastifyMpreg, { node })
     await expect(app.ready()).rejects.toThrow('pluginTimeout: 0')
   })
 

@@ -166,8 +166,8 @@ export function resumeScope<T>(scope: WorkScope | undefined, work: () => T): T {
   running = scope
   try {
     // After an await, the callback would otherwise continue in the scope that the library is in.
-    const isElsewhere = storage !== undefined && storage.getStore()?.scope !== scope
-    return isElsewhere ? storage.run(scope.site && cellOf(scope), work) : work()
+    if (storage === undefined || storage.getStore()?.scope === scope) return work()
+    return storage.run(scope.site && cellOf(scope), work)
   } finally {
     running = outer
   }

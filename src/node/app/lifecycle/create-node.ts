@@ -188,8 +188,6 @@ export function createNodeFromFile<A extends Api = never>(
   deps?: NodeDeps,
 ): Promise<TypedNode<NoInfer<A>> & ServerMethods<A>>
 export function createNodeFromFile(file: string, deps?: NodeDeps): Promise<Node & ServerMethods>
-/** A mock of this function takes its type from the last overload, which therefore never grows. */
-export function createNodeFromFile(file: string, deps?: NodeDeps): Promise<Node>
 export function createNodeFromFile(file: string, deps?: NodeDeps): Promise<unknown> {
   return createOperatedNode({ file }, deps)
 }
