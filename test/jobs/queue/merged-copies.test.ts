@@ -20,7 +20,12 @@ function onSuspendedJobs({ queue }: World, around: (arrive: () => Promise<void>)
 }
 
 /** Starts a worker whose runs return the values of their signals, up to the value `end`. */
-function collectSignals({ fabric }: World, index: number, maxOpenPerKey = 10) {
+function collectSignals(
+  { fabric }: World,
+  index: number,
+  maxOpenPerKey = 10,
+  keepFailedRuns = true,
+) {
   return fabric.node(index).workflow(
     'print',
     async (run) => {
@@ -28,7 +33,7 @@ function collectSignals({ fabric }: World, index: number, maxOpenPerKey = 10) {
       while (values.at(-1) !== 'end') values.push(await run.waitFor(`next ${values.length}`))
       return values
     },
-    { queue: { maxOpenPerKey } },
+    { queue: { maxOpenPerKey, keepFailedRuns } },
   )
 }
 
@@ -93,8 +98,9 @@ describe('a merge that is interrupted', () => {
     const run = (index: number, id = 'x') => fabric.node(index).workflows.get('print', id)
     const start = (index: number, id: string) =>
       fabric.settle(fabric.node(index).workflows.start('print', null, { id, fairKey: 'k' }))
-    collectSignals(world, 0, 1)
-    const worker = collectSignals(world, 1, 1)
+    // A queue that keeps failed runs would keep the other copy too, under another id.
+    collectSignals(world, 0, 1, false)
+    const worker = collectSignals(world, 1, 1, false)
     // In the older queue, `x` waits for the slot of `first`, so it resumes only after the merge.
     if (given.isHeld) for (const index of [0, 1]) await start(index, 'first')
     await start(1, 'x')

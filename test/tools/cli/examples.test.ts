@@ -66,12 +66,16 @@ beforeAll(async () => {
     discoveryResolverMode: true,
     fabricLinkStateMode: 'prefer',
   })
-  node.workflow('document', (run) =>
-    run.race({
-      published: (branch) => branch.waitFor('publication'),
-      asked: (branch) =>
-        branch.answer('pages', () => 3).then(() => branch.sleep('idle', 86_400_000)),
-    }),
+  node.workflow(
+    'document',
+    (run) =>
+      run.race({
+        published: (branch) => branch.waitFor('publication'),
+        asked: (branch) =>
+          branch.answer('pages', () => 3).then(() => branch.sleep('idle', 86_400_000)),
+      }),
+    // One example retries the run that another has cancelled, which a cleanup would forbid.
+    { queue: { unwindCancelledJobs: false } },
   )
   await node.start()
   await node.workflows.schedule('document', 'nightly', { cron: '0 2 * * *' })
