@@ -101,5 +101,5 @@ interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A>, Workfl
 
 /** The type of the `queues` property of a {@link TypedNode}. */
 export interface TypedNodeQueues<A>
-  extends Omit<NodeQueues, SharedMethod>,
-    Pick<QueueManagement<SentPayloads<A>>, SharedMethod> {}
+  extends Omit<NodeQueues, SharedMethod | 'schedule'>,
+    Pick<QueueManagement<SentPayloads<A>>, SharedMethod | 'schedule'> {}

@@ -29,13 +29,15 @@ import type { InProcessClient } from '../../client/in-process-client.ts'
  * queue on whichever node has it.
  */
 export type SharedMethod =
-  'deadLetters' | 'pause' | 'peek' | 'purge' | 'redrive' | 'resume' | 'schedule' | 'update'
+  'deadLetters' | 'pause' | 'peek' | 'purge' | 'redrive' | 'resume' | 'update'
 
 /**
  * The low-level API for the queues of a node. `get`, `list` and `info` answer at once, about the
  * queues of this node. The methods of `node.anywhere.queues` ask whichever node has the queue.
  */
 export interface NodeQueues extends Pick<QueueManagement, SharedMethod> {
+  /** See {@link QueueManagement.schedule}. */
+  readonly schedule: QueueManagement['schedule']
   /**
    * Returns the queue with this name. Once the node is stopping, it returns undefined for every
    * name.
