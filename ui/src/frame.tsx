@@ -286,14 +286,10 @@ function troublesOf(path: string): readonly [number, Mark] {
   return [severities.length, severities.includes('critical') ? 'critical' : 'warning']
 }
 
-/**
- * Returns the label for the user's role. A holder of `monitoring_token` has the role `operator` but
- * an admin's permissions, so the permissions are checked first.
- */
+/** Returns the label for the user's role. */
 function roleTitle({ permissions, role }: Whoami): string {
-  if (permissions.includes('administer')) return 'Administrator'
-  // This applies to local clients without a token, and to operators of a node without mgmt_enabled.
-  if (role === 'operator' && !permissions.includes('operate')) return 'Read and acknowledge'
+  // This applies to local clients without a token, and to everyone at a node without mgmt_enabled.
+  if (role !== 'reader' && !permissions.includes('operate')) return 'Read and acknowledge'
   return { reader: 'Read-only', operator: 'Operator', admin: 'Administrator' }[role]
 }
 
