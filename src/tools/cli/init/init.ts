@@ -66,9 +66,12 @@ function stepsFor(project: Project, changes: readonly Change[]): Step[] {
   const missing = ['mpreg', 'zod', ...(needsTsx ? ['tsx'] : [])].filter(
     (name) => !project.packages.includes(name),
   )
+  // pnpm fails if a package has an install script that nobody has approved, and tsx needs esbuild.
+  const approval =
+    manager.name === 'pnpm' && missing.includes('tsx') ? ['--allow-build=esbuild'] : []
   const install = {
     purpose: 'Install what is missing',
-    command: `${manager.add} ${missing.join(' ')}`,
+    command: `${manager.add} ${[...missing, ...approval].join(' ')}`,
   }
   const has = (part: string): boolean => changes.some(({ file }) => file.includes(part))
   const port = /(?:--port[ =]| -p |\bPORT=)(\d+)/.exec(devScript ?? '')?.[1] ?? 3000
