@@ -47,7 +47,8 @@ export async function startReplica(databaseUrl: string, held: Promise<void>): Pr
       if (fate === 'busy') await run.step('pack', () => held)
       return 'shipped'
     },
-    options,
+    // A test retries a run that it has cancelled, which a cleanup would forbid.
+    { ...options, queue: { unwindCancelledJobs: false } },
   ).ready
   return node
 }
