@@ -125,8 +125,7 @@ export async function createServerlessNode(
     get(scope, key) {
       if (key === 'stop') return () => worker.close().then(() => alone.stop())
       if (key === 'anywhere') return { queues: worker.queues }
-      const isAssigned = key === 'events' && Object.hasOwn(scope, key)
-      if (isAssigned || !OF_WORKER.includes(key)) return Reflect.get(scope, key)
+      if (!OF_WORKER.includes(key)) return Reflect.get(scope, key)
       const member: unknown = Reflect.get(worker, key)
       return typeof member === 'function' ? member.bind(worker) : member
     },

@@ -56,11 +56,6 @@ describe.runIf(isPostgresNeeded)('a serverless node', () => {
     return { ...app, calls, tick, open: () => openPage(client, 'first') }
   }
 
-  it('lets an application assign its events', async () => {
-    const node = await deploy(() => {}).mpreg.node()
-    expect(Object.assign(node, { events: 'bus' }).events).toBe('bus')
-  })
-
   it('schedules the messages of a queue, and refuses to manage it otherwise', async () => {
     const node = await deploy((node) => void node.consume('reports', () => {})).mpreg.node()
     await node.anywhere.queues.schedule('reports', 'yearly', { cron: '0 0 1 1 *' })

@@ -10,7 +10,7 @@ import * as fc from 'fast-check'
 import { beforeAll, expect, it, vi } from 'vitest'
 import { startMonitored } from '../../support/monitored-node.ts'
 import { collectRows } from '../../support/observed-table.ts'
-import { FIRST_SEED, share } from '../../support/sweeps.ts'
+import { share } from '../../support/sweeps.ts'
 import { type Application, applications, MOUNT, patternOf } from './applications.ts'
 import { FRAMEWORKS, type Note, performer } from './frameworks.ts'
 
@@ -101,7 +101,8 @@ it.each(Object.entries(FRAMEWORKS))(
         await node.stop()
       }
     })
-    await fc.assert(comparison, { seed: FIRST_SEED, numRuns: share(40), endOnFailure: true })
+    // The seed is fixed, because the last assertions name routes of its applications.
+    await fc.assert(comparison, { seed: 1, numRuns: share(40), endOnFailure: true })
     // The comparison would also pass if nothing were measured.
     expect(names).toContain(`GET ${patternOf(0)}`)
     expect(names).toContain(`POST ${MOUNT}${patternOf(1)}`)

@@ -61,7 +61,7 @@ export interface QueueEngine {
   countDeadByError(): MaybePromise<readonly CountedError[]>
   peek(limit: number, bytesMax?: number): Promise<WaitingQueueMessage[]>
   oldestWaitingAt(): Promise<number | null>
-  oldestDeadLetterAt?(): number | null
+  readonly oldestDeadLetterAt?: (() => number | null) | undefined
   /** Removes the waiting messages and the blocked jobs, and resolves with their number. */
   purge(sentUntil: number | undefined): Promise<number>
   storePaused(isPaused: boolean): MaybePromise<void>
