@@ -60,7 +60,7 @@ const command = (at: MonitoredNode, ...args: readonly string[]) =>
 
 describe('a drained node', () => {
   it('follows the requests that the command line of 0.8.0 sends', async () => {
-    const oak = await start('oak')
+    const { oak } = await startPair()
     for (const enabled of [true, false]) {
       const { body } = await oak.json('/mgmt/v1/node/oak/drain', {
         method: 'POST',

@@ -5,7 +5,7 @@ export const TOUR_LINES: readonly RegExp[] = [
   /^ {2}level 2 +-> \{"plan":\{"item":"fig","order":52\}\}$/m,
   /^ {2}level 3 +-> \{"bill":67\.6\}$/m,
   /^ {4}train 1\.0\.0 on ws:\S+: version 1\.0\.0 does not satisfy '>=2'; does not offer the resource 'gpu-7'$/m,
-  /^ {2}shop\.price on shop:\n {4}RangeError: no plum today.*\n {6}at netPrice \(.*sample-functions\.ts:\d+:\d+\)$/m,
+  /^ {2}shop\.price on shop:\n(?: {4}It usually takes .*\n)? {4}RangeError: no plum today.*\n {6}at netPrice \(.*sample-functions\.ts:\d+:\d+\)$/m,
   /^ {2}front receives orders\.eu\.created +-> \{"order":\d+,/m,
   /^ {2}route to gamma: alpha - beta - gamma, next node ws:\S+, from path_vector$/m,
   /^ {2}depot killed \(SIGKILL\): front removed it from its list after \d+ ms$/m,
