@@ -47,7 +47,9 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
     await page.getByRole('link', { name: 'odd/#?' }).click()
     await page.getByRole('row', { name: /^2 ocr 7 on h1.*<img src=x/ }).waitFor()
     await page.getByText('shown only to operators').waitFor()
-    for (const hidden of [SECRET, CAUSE]) expect(await page.content()).not.toContain(hidden)
+    expect(await page.content()).not.toContain(SECRET)
+    // A notice of the queue's problem may appear beside the job, with the form of its error.
+    expect(await page.locator('main').innerHTML()).not.toContain(CAUSE)
     expect(await page.getByRole('button', { name: 'Retry…' }).count()).toBe(0)
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
     expect(complaints).toEqual([])

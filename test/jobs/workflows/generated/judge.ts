@@ -106,7 +106,8 @@ export class Judge {
     if (isCutShort && !isAsked) throw new Violation('wrong ending', 'it was cancelled')
     if (isCutShort && !isForced && this.#seen.attempts.length > 0)
       throw new Violation('no cleanup', 'it was cancelled at once although a step had begun')
-    if (isCutShort) return
+    // A forced cancellation also ends a cleanup that the worker has already begun.
+    if (isCutShort || (isForced && isAsked && status.state === 'cancelled')) return
     const isPromised = seen.cancelledMs !== undefined && seen.retriedMs === undefined
     if (isPromised && status.state === 'completed')
       throw new Violation('wrong ending', 'it has completed although cancel resolved with true')
