@@ -44,6 +44,17 @@ describe('a job in a fabric', () => {
     expect(await settle(result)).toBe('at node 1')
   })
 
+  it("gets the error of its queue's node if the queue has just been deleted there", async () => {
+    const { converge, node, settle } = await setUp(2)
+    await addQueue(node(1), 'jobs')
+    await converge()
+    const job = await settle(node(0).submit('jobs', 1))
+    const [status] = await settle(
+      Promise.allSettled([job.status(), node(1).anywhere.queues.remove('jobs')]),
+    )
+    expect(status).toMatchObject({ reason: { details: { error_type: 'QueueNotFoundError' } } })
+  })
+
   it('keeps its outcome, waiters and dependencies when its queue is merged', async () => {
     const { cut, fabric, node, queues, settle } = await setUp(2)
     await cut()

@@ -7,6 +7,7 @@ import {
   defineContract,
   type TypedNode,
 } from '../../../src/index.ts'
+import { createNextNode } from '../../../src/next.ts'
 import { QUIET } from '../web/web-world.ts'
 
 it("accepts '0.8' and the type Defaults", async () => {
@@ -22,6 +23,7 @@ it("accepts '0.8' and the type Defaults", async () => {
 
 it.for(['0.5', '0.7', 0.8] as never[])('refuses %j with the upgrade step', async (defaults) => {
   await expect(createNode({ defaults })).rejects.toThrow(/defaults.*on mpreg 0\.8\.0/s)
+  expect(() => createNextNode({ settings: { defaults } })).toThrow(/defaults.*on mpreg 0\.8\.0/s)
   await expect(connect({ url: 'ws://127.0.0.1:1', defaults })).rejects.toThrow(
     /defaults.*on mpreg 0\.8\.0/s,
   )
