@@ -7,7 +7,7 @@ const { CLUSTER, DATABASE_URL, FAULT, FOR_MS, HOOK, SECRET } = process.env
 
 async function charge(): Promise<void> {
   if (FAULT === 'fails') throw new Error('the account is suspended')
-  if (FAULT === 'lasts') await sleep(30_000)
+  if (FAULT === 'lasts') await sleep(45_000)
   if (FAULT === 'crashes') process.kill(process.pid, 'SIGKILL')
 }
 

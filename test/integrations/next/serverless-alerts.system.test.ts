@@ -12,6 +12,8 @@ import { type RentedPostgres, rentPostgres } from '../../node/storage/rented-pos
 import { ServerlessHost } from './serverless-host.ts'
 
 const MINUTE_MS = 60_000
+/** Each call after a kill loads the node within this time, which is slow on a busy machine. */
+const LIMIT_MS = 25_000
 
 describe.runIf(isPostgresNeeded).concurrent('workers without a node', { timeout: 420_000 }, () => {
   let database: RentedPostgres
@@ -51,7 +53,7 @@ describe.runIf(isPostgresNeeded).concurrent('workers without a node', { timeout:
 
   it.for([
     ['a step that always fails', 'fails', undefined, /'charge'.*the account is suspended/],
-    ['a function that is always killed', 'lasts', 10_000, /The host kills .* step 'charge'/],
+    ['a function that is always killed', 'lasts', LIMIT_MS, /The host kills .* step 'charge'/],
     ['a step that crashes its instance', 'crashes', undefined, /crashes or is blocked/],
   ] as const)('report %s once, within three calls', async ([, fault, limitMs, cause], context) => {
     const { alerts, client, health, host } = await deploy(context, fault, limitMs)
