@@ -11,7 +11,7 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { mapConcurrently } from '../src/core/base/index.ts'
-import type { Node, WorkflowRun } from '../src/index.ts'
+import type { Node, RunContext } from '../src/index.ts'
 import { createPostgresServer } from '../test/node/storage/postgres-server.ts'
 import { createBenchNode, NODE_SETTINGS } from './node.ts'
 import type { BenchOptions } from './options.ts'
@@ -23,7 +23,7 @@ const MPREG = fileURLToPath(new URL('../bin/mpreg', import.meta.url))
 /** The exit code that each version of the code must get. */
 const VERSIONS = { same: 0, renamed: 1 }
 
-async function order(run: WorkflowRun, tenth: string): Promise<unknown> {
+async function order(run: RunContext, tenth: string): Promise<unknown> {
   for (let line = 1; line <= 20; line++)
     await run.step(line === 10 ? tenth : `line-${line}`, () => ({ line, text: 'x'.repeat(100) }))
   return run.waitFor('approval')

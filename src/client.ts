@@ -9,7 +9,6 @@ import type { Api, WhereNamed } from './core/client/contract/api-types.ts'
 import type { Contract } from './core/client/contract/contract.ts'
 import type { ClientOptions } from './core/client/options.ts'
 import { dialNativeWebSocket } from './core/transport/browser.ts'
-import type { RunListing } from './jobs/workflows/start-api.ts'
 import type { Client, Functions } from './node/client/api.ts'
 import { connectWith } from './node/client/client.ts'
 import { connectClusterWith } from './node/client/cluster/cluster.ts'
@@ -247,21 +246,19 @@ export type { TypedClient, TypedClusterClient } from './node/client/typed-client
  */
 export function connect<C extends Contract>(
   options: ClientOptions & { readonly contract: C },
-): Promise<TypedClient<C> & RunListing<C>>
+): Promise<TypedClient<C>>
 /**
  * Connects to a node. The client takes its types from an {@link Api}: `connect<Shop>(url)`.
  * @throws {TransportError} If the connection cannot be established.
  */
 export function connect<A extends Api = never>(
   target: WhereNamed<NoInfer<A>, string | ClientOptions>,
-): Promise<TypedClient<NoInfer<A>> & RunListing<NoInfer<A>>>
+): Promise<TypedClient<NoInfer<A>>>
 /**
  * Connects to the node at a `ws:` or `wss:` URL.
  * @throws {TransportError} If the connection cannot be established.
  */
-export function connect<F = Functions>(
-  target: string | ClientOptions,
-): Promise<Client<F> & RunListing>
+export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
   return connectWith(dialNativeWebSocket, connectOptions(target, second))
 }
@@ -273,7 +270,7 @@ export async function connect(target: string | ClientOptions, second?: unknown):
  */
 export function connectCluster<C extends Contract>(
   options: ClusterClientOptions & { readonly contract: C },
-): Promise<TypedClusterClient<C> & RunListing<C>>
+): Promise<TypedClusterClient<C>>
 /**
  * Connects to a cluster. The client takes its types from an {@link Api}: `connectCluster<Shop>({
  * seeds })`.
@@ -281,14 +278,14 @@ export function connectCluster<C extends Contract>(
  */
 export function connectCluster<A extends Api = never>(
   options: WhereNamed<NoInfer<A>, ClusterClientOptions>,
-): Promise<TypedClusterClient<NoInfer<A>> & RunListing<NoInfer<A>>>
+): Promise<TypedClusterClient<NoInfer<A>>>
 /**
  * Connects to a cluster, given the `ws:` or `wss:` URLs of some of its nodes.
  * @throws {NotConnectedError} If no seed node can be reached.
  */
 export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
-): Promise<ClusterClient<F> & RunListing>
+): Promise<ClusterClient<F>>
 export function connectCluster(options: ClusterClientOptions): Promise<unknown> {
   return connectClusterWith(dialNativeWebSocket, options)
 }

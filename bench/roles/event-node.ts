@@ -1,6 +1,5 @@
 /** An MPREG node that sends events, and also works on the runs that they concern. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ServerMethods } from '../../src/index.ts'
 import { createBenchNode } from '../node.ts'
 import { roleInput, serveRole } from '../role.ts'
 import type { WorkflowStorage } from './workflow-node.ts'
@@ -8,7 +7,7 @@ import type { WorkflowStorage } from './workflow-node.ts'
 const IN_FLIGHT = 64
 
 const node = await createBenchNode(roleInput<WorkflowStorage>(), {})
-const { events } = node as typeof node & ServerMethods
+const { events } = node
 await node.start()
 let [finished, opened, filled, next] = [0, 0, 0, 0]
 const concurrency = IN_FLIGHT

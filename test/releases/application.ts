@@ -36,12 +36,12 @@ const quiet = { onError() {} }
 await node.declareQueue('mails')
 node.consume<string>('mails', ({ payload }) => record(`mailed ${payload}`), quiet)
 
-async function order(run: Mpreg.EventRunContext, { order }: { readonly order: string }) {
+async function order(run: Mpreg.RunContext, { order }: { readonly order: string }) {
   await run.step('reserve', () => record(`reserved ${order}`))
   await run.waitFor('paid')
   await run.step('ship', () => record(`shipped ${order}`))
 }
-const count = (run: Mpreg.EventRunContext, batch: readonly { readonly order: string }[]) =>
+const count = (run: Mpreg.RunContext, batch: readonly { readonly order: string }[]) =>
   run.step('count', () => record(batch.map(({ order }) => `counted ${order}`).join('\n')))
 const workers = [
   node.workflow('order', order, {

@@ -26,10 +26,10 @@ export async function workOn(
   application: Mpreg.Node,
   record: (effect: string) => void,
 ): Promise<void> {
-  const effect = (run: Mpreg.WorkflowRun, name: string) =>
+  const effect = (run: Mpreg.RunContext, name: string) =>
     run.step(name, () => record(`${run.id} ${name}`))
 
-  async function family(run: Mpreg.WorkflowRun, { gate, key, links }: Family) {
+  async function family(run: Mpreg.RunContext, { gate, key, links }: Family) {
     await effect(run, 'begin')
     if (gate === 0) await run.waitFor('go')
     const [link, ...others] = links
@@ -47,19 +47,19 @@ export async function workOn(
     await effect(run, 'end')
     return run.id
   }
-  async function sleeper(run: Mpreg.WorkflowRun) {
+  async function sleeper(run: Mpreg.RunContext) {
     const fromMs = await run.now('from')
     await run.sleep('rest', SLEEP_MS)
     await effect(run, 'wake')
     return (await run.now('to')) - fromMs >= SLEEP_MS
   }
-  async function account(run: Mpreg.WorkflowRun, balance: number) {
+  async function account(run: Mpreg.RunContext, balance: number) {
     const { name, value } = await run.waitFor(['deposit', 'close'])
     if (name === 'close') return balance
     await effect(run, `book ${value}`)
     return run.continueAsNew(balance + Number(value))
   }
-  async function draft(run: Mpreg.WorkflowRun, cleanupWaits: boolean) {
+  async function draft(run: Mpreg.RunContext, cleanupWaits: boolean) {
     await effect(run, 'begin')
     try {
       return await run.waitFor('go')
@@ -71,7 +71,7 @@ export async function workOn(
       })
     }
   }
-  const printer = (run: Mpreg.WorkflowRun, queue: string) => run.job('print', queue, 'of a run')
+  const printer = (run: Mpreg.RunContext, queue: string) => run.job('print', queue, 'of a run')
 
   const options = { queue: QUICK_RETURN, onError() {} }
   const limited = { ...options, queue: { ...QUICK_RETURN, maxOpenPerKey: 1 } }

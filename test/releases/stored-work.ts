@@ -38,26 +38,26 @@ export async function defineWorkflows(
   isMended: boolean,
 ): Promise<string[]> {
   const steps: string[] = []
-  const step = (run: Mpreg.WorkflowRun, step: string) =>
+  const step = (run: Mpreg.RunContext, step: string) =>
     run.step(step, () => {
       steps.push(step)
       return isMended ? 'read' : 'stored'
     })
-  const approval = async (run: Mpreg.WorkflowRun) => [
+  const approval = async (run: Mpreg.RunContext) => [
     await step(run, 'before'),
     await run.waitFor('go'),
     await step(run, 'after'),
   ]
-  async function broken(run: Mpreg.WorkflowRun) {
+  async function broken(run: Mpreg.RunContext) {
     const before = await step(run, 'before')
     const call = () => (isMended ? 'mended' : Promise.reject(new Error('the bank is down')))
     return [before, await run.step('charge', call, { retries: 0 })]
   }
-  async function parent(run: Mpreg.WorkflowRun) {
+  async function parent(run: Mpreg.RunContext) {
     await step(run, 'before')
     return run.child('child', 'approval', null, { id: 'child' })
   }
-  async function order(run: Mpreg.EventRunContext) {
+  async function order(run: Mpreg.RunContext) {
     await step(run, 'before')
     return run.waitFor('paid')
   }

@@ -1,5 +1,4 @@
 /** A node that runs in this process, with helpers for querying its monitoring service over HTTP. */
-import type { ServerMethods } from '../../src/index.ts'
 import {
   createNode,
   type Node,
@@ -8,7 +7,7 @@ import {
 } from '../../src/node/app/index.ts'
 
 export interface MonitoredNode {
-  readonly node: Node & ServerMethods
+  readonly node: Node
   /** The URL of the monitoring service. */
   readonly url: string
   get(path: string, init?: RequestInit): Promise<Response>

@@ -84,10 +84,7 @@ export function resolveGiven(
 
 /** Converts settings to their file form for display, with secrets masked and functions omitted. */
 export function settingsDocument(settings: Settings): Record<string, unknown> {
-  const { inspectLocks = false, mgmtShowProgress = false, storeEvidence = null } = settings
-  const { traceStatements = false, withholdErrorMessages = null } = settings
-  const optional = { mgmtShowProgress, storeEvidence, traceStatements, withholdErrorMessages }
-  return showFields(settingFields, { ...settings, ...optional, inspectLocks })
+  return showFields(settingFields, settings)
 }
 
 /** Applies the rules that involve several settings, and returns the final settings. */

@@ -983,28 +983,7 @@ export const settingFields = {
 }
 
 /** The settings that a node runs with. They are complete, validated and normalised. */
-export interface Settings
-  extends Resolved<
-    Omit<
-      typeof settingFields,
-      | 'inspectLocks'
-      | 'mgmtShowProgress'
-      | 'storeEvidence'
-      | 'traceStatements'
-      | 'withholdErrorMessages'
-    >
-  > {
-  /** A node always has this member. It is optional so that test doubles do not need it. */
-  readonly withholdErrorMessages?: boolean | null | undefined
-  /** A node always has this member too. */
-  readonly mgmtShowProgress?: boolean | undefined
-  /** A node always has this member too. */
-  readonly storeEvidence?: boolean | null | undefined
-  /** A node always has this member too. */
-  readonly traceStatements?: boolean | undefined
-  /** A node always has this member too. */
-  readonly inspectLocks?: boolean | undefined
-}
+export interface Settings extends Resolved<typeof settingFields> {}
 
 /**
  * The settings that an application passes to create a node. Every setting is optional. Undefined

@@ -9,7 +9,7 @@
  * place.
  */
 import type { UIMessage, UIMessageChunk } from 'ai'
-import type { Step, StepOptions, WorkflowRun } from '../../client.ts'
+import type { RunContext, Step, StepOptions } from '../../client.ts'
 import { unlessAborted } from '../../core/base/index.ts'
 import { restoredError, type StoredError, storedError } from '../../core/wire/index.ts'
 import { encodeChunk } from '../ai-client/index.ts'
@@ -108,7 +108,7 @@ export class AnswerSteps {
   /** The error of the latest attempt. A failed step has only a copy, without the class. */
   #thrown: unknown
 
-  constructor({ answers, options }: AnswerDeps, run: WorkflowRun, source: AnswerSource) {
+  constructor({ answers, options }: AnswerDeps, run: RunContext, source: AnswerSource) {
     this.#run = new TimedRun(run)
     this.#source = source
     this.#answers = answers

@@ -3,7 +3,7 @@
  * runs of one chat share a `replaceKey`, so only one of them writes to the store at a time.
  */
 import type { UIMessage } from 'ai'
-import { NonRetryableError, type Step, type WorkflowRun } from '../../client.ts'
+import { NonRetryableError, type RunContext, type Step } from '../../client.ts'
 import { RpcError } from '../../core/wire/index.ts'
 import type { ChatRequest } from '../ai-client/index.ts'
 import {
@@ -51,7 +51,7 @@ export class ChatRun implements AnswerSource {
   readonly #steps: AnswerSteps
   readonly #chats: Chats
   readonly #options: ChatOptions
-  readonly #run: WorkflowRun
+  readonly #run: RunContext
   readonly #input: RunInput
   readonly #request: ChatRequest
   readonly #key: ChatKey
@@ -64,7 +64,7 @@ export class ChatRun implements AnswerSource {
 
   constructor(
     { answers, chats, emptyAnswer, options }: ChatRunDeps,
-    run: WorkflowRun,
+    run: RunContext,
     input: RunInput,
   ) {
     if (run.user === undefined) throw new Error('only the transport of openChat can start a chat')
@@ -159,7 +159,7 @@ export class ChatRun implements AnswerSource {
    * Recognises the stored runs that have gone beyond the question without the step `options`. The
    * beginning `continued` does not tell, so a further step stores the answer.
    */
-  async #lacksOptionsStep(run: WorkflowRun, beginning: Beginning): Promise<boolean> {
+  async #lacksOptionsStep(run: RunContext, beginning: Beginning): Promise<boolean> {
     if (this.#input.userId === undefined || beginning === 'new') return true
     const hasGoneOn = () => this.#messages === undefined && this.#chats.hasAnswerSteps(this.runId)
     return beginning === 'continued' && run.step('continue', hasGoneOn, STORE_STEPS)
@@ -175,7 +175,7 @@ export class ChatRun implements AnswerSource {
   }
 
   /** If the application's hook fails, its step logs that, and the user gets the fixed sentence. */
-  async #explain(run: WorkflowRun, error: unknown): Promise<string | undefined> {
+  async #explain(run: RunContext, error: unknown): Promise<string | undefined> {
     const { onError } = this.#options
     if (onError === undefined) return undefined
     const explain = async () => {

@@ -3,7 +3,7 @@
  * stored in inner steps, and the step returns only their names.
  */
 import { randomUUID } from 'node:crypto'
-import { NonRetryableError, type WorkflowRun } from '../../client.ts'
+import { NonRetryableError, type RunContext } from '../../client.ts'
 import { splitText } from '../ai-client/index.ts'
 
 /** Escaping can double the length of a piece, and a step's result has 250,000 characters. */
@@ -13,11 +13,11 @@ const PIECE_CHARACTERS = 120_000
 export type StoredValue = string | { readonly key: string; readonly count: number }
 
 export class StoredValues {
-  readonly #run: Pick<WorkflowRun, 'step'>
+  readonly #run: Pick<RunContext, 'step'>
   /** An execution may ask for each step only once, so it keeps the texts that it has seen. */
   readonly #texts = new Map<string, string>()
 
-  constructor(run: Pick<WorkflowRun, 'step'>) {
+  constructor(run: Pick<RunContext, 'step'>) {
     this.#run = run
   }
 

@@ -2,7 +2,7 @@
  * The SDK's limits for a whole answer and for a whole step. Its own timers would begin again with
  * each retry, so these limits are sleeps of the run, which race against the work.
  */
-import type { WorkflowRun } from '../../client.ts'
+import type { RunContext } from '../../client.ts'
 import type { LogScope } from '../../core/base/index.ts'
 import type { AnswerOptions } from './chat-api.ts'
 
@@ -20,12 +20,12 @@ export function splitTimeout({ timeout }: AnswerOptions) {
 }
 
 export class TimedRun {
-  readonly #root: WorkflowRun
-  #branch: WorkflowRun
+  readonly #root: RunContext
+  #branch: RunContext
   #timeout: DOMException | undefined
   #reachedLimit: string | undefined
 
-  constructor(run: WorkflowRun) {
+  constructor(run: RunContext) {
     this.#root = run
     this.#branch = run
   }
@@ -46,7 +46,8 @@ export class TimedRun {
   }
 
   /** Begins a step under the present limits. */
-  readonly step: WorkflowRun['step'] = (...given) => this.#branch.step(...given)
+  readonly step = ((...given: Parameters<RunContext['step']>) =>
+    this.#branch.step(...given)) as RunContext['step']
 
   /** Rejects with {@link timeout} if the work takes longer. Calls may nest, but not overlap. */
   async within<T>(name: string, ms: number | undefined, work: () => Promise<T>): Promise<T> {

@@ -8,7 +8,6 @@ import {
 import { contractRule } from '../../core/client/check-options.ts'
 import type { Contract } from '../../core/client/contract/contract.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
-import type { ServerMethods } from '../../jobs/api/server-methods.ts'
 import type { Node, TypedNode } from '../../node/app/index.ts'
 import type { KeptOptions } from './kept-options.ts'
 import type { NextNode, NextNodeOptions } from './next-node-api.ts'
@@ -35,16 +34,14 @@ const SETTINGS = { defaults: defaultsRule }
 
 /** The node takes its types from the contract, and validates against it. */
 export function createNextNode<A extends Contract>(
-  options: NextNodeOptions<TypedNode<A> & ServerMethods<A>> & { readonly contract: A },
-): NextNode<TypedNode<A> & ServerMethods<A>>
+  options: NextNodeOptions<TypedNode<A>> & { readonly contract: A },
+): NextNode<TypedNode<A>>
 /**
  * Describes the one node of a Next.js server. Call it at the top level of one module. It starts
  * nothing, so `next build` can load that module.
  * @throws {InvalidOptionError} If an option is invalid.
  */
-export function createNextNode(
-  options?: NextNodeOptions<Node & ServerMethods>,
-): NextNode<Node & ServerMethods>
+export function createNextNode(options?: NextNodeOptions<Node>): NextNode<Node>
 export function createNextNode(given: object = {}): unknown {
   const options = given as KeptOptions
   const problem =

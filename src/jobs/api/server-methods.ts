@@ -3,12 +3,12 @@ import type { Events } from '../workflows/event-api.ts'
 import type { RunListing } from '../workflows/start-api.ts'
 
 /**
- * What nodes, workers and server-side clients have besides the members of `Node` and `Client`.
- * Applications implement those two in test doubles, so they gain no members.
+ * What nodes, workers and server-side clients have in common. The type `Client` lacks `erase` and
+ * `events`, because browsers have it too.
  * @example
- * const forget = (node: Node & ServerMethods, id: string) => node.erase({ tags: { customer: id } })
+ * const forget = (server: ServerMethods, id: string) => server.erase({ tags: { customer: id } })
  */
 export interface ServerMethods<A = unknown> extends Erasing, RunListing<A> {
   /** Sends the events that start, signal and cancel runs. */
-  events: Events<A>
+  readonly events: Events<A>
 }

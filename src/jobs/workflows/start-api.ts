@@ -44,7 +44,7 @@ export interface StartOptions
  * The handle of a run. Its `retry` continues from the failed step, and is refused if a later step
  * has run since.
  */
-export interface WorkflowHandle<A = unknown, W = string>
+export interface RunHandle<A = unknown, W = string>
   extends Job<WorkflowResult<A, W>, WorkflowChunk<A, W>, WorkflowProgress<A, W>> {
   /**
    * Sends a signal, which is stored until the run waits for it. It rejects with a
@@ -59,19 +59,6 @@ export interface WorkflowHandle<A = unknown, W = string>
     value: SignalValue<A, W, S, 'input'>,
     options?: { readonly id?: string | undefined } & Pick<StartOptions, 'transaction'>,
   ): Promise<boolean>
-}
-
-export interface RunRequestOptions extends Pick<JobWaitOptions, 'signal'> {
-  /** A run handles one request under each name and id. A repetition gets the same answer. */
-  readonly id?: string | undefined
-  /**
-   * How long to wait for the answer. The run may still handle the request later. Default 30,000.
-   */
-  readonly timeoutMs?: number | undefined
-}
-
-/** The handle that `workflows` returns. */
-export interface RunHandle<A = unknown, W = string> extends WorkflowHandle<A, W> {
   /**
    * Sends a request, which is stored until the run calls `answer`, and resolves with the answer. It
    * rejects with a `RunRequestError` if the run refuses it or cannot answer it, with a
@@ -82,6 +69,18 @@ export interface RunHandle<A = unknown, W = string> extends WorkflowHandle<A, W>
     input: RequestInput<A, W, R, 'input'>,
     options?: RunRequestOptions,
   ): Promise<RequestResult<A, W, R>>
+}
+
+/** Another name of {@link RunHandle}. */
+export type WorkflowHandle<A = unknown, W = string> = RunHandle<A, W>
+
+export interface RunRequestOptions extends Pick<JobWaitOptions, 'signal'> {
+  /** A run handles one request under each name and id. A repetition gets the same answer. */
+  readonly id?: string | undefined
+  /**
+   * How long to wait for the answer. The run may still handle the request later. Default 30,000.
+   */
+  readonly timeoutMs?: number | undefined
 }
 
 /** The options that a schedule shares with `start` apply to each of its runs. */
@@ -103,19 +102,8 @@ export interface StartOrSignalOptions<Name = string, Value = unknown>
   readonly signalId?: string | undefined
 }
 
-/** Every node and client can list runs. A test double of `Client` need not. */
-export interface RunListing<A = unknown> {
-  readonly workflows: {
-    /**
-     * Lists the runs of all workflows of the cluster, such as those with one customer's tag. It
-     * rejects if the queue of a workflow cannot be searched.
-     */
-    list(query?: RunQuery<WorkflowName<A>>): Promise<RunPage<WorkflowName<A>>>
-  }
-}
-
-/** Starts, signals, forks and schedules runs. */
-export interface WorkflowClient<A = unknown> extends Workflows<A>, WorkflowControl<A> {
+/** Starts, signals, lists, forks and schedules runs. */
+export interface WorkflowClient<A = unknown> extends WorkflowControl<A> {
   /** Starts a run. It rejects with a `WorkflowNotFoundError` if no worker has ever defined it. */
   start<W extends WorkflowName<A>>(
     name: W,
@@ -138,20 +126,11 @@ export interface WorkflowClient<A = unknown> extends Workflows<A>, WorkflowContr
     input: WorkflowInput<A, W, 'input'>,
     options: StartOrSignalOptions<S, SignalValue<A, W, S, 'input'>>,
   ): Promise<RunHandle<A, W>>
-}
-
-export interface Workflows<A = unknown> {
-  /** Starts a run. It rejects with a `WorkflowNotFoundError` if no worker has ever defined it. */
-  start<W extends WorkflowName<A>>(
-    name: W,
-    input: WorkflowInput<A, W, 'input'>,
-    options?: StartOptions,
-  ): Promise<WorkflowHandle<A, W>>
   /**
-   * Returns the handle of a run, without asking whether it exists. If the run was started with an
-   * `id` and a `user`, pass both again.
+   * Lists the runs of all workflows of the cluster, such as those with one customer's tag. It
+   * rejects if the queue of a workflow cannot be searched.
    */
-  get<W extends WorkflowName<A>>(name: W, id: string, options?: JobOwner): WorkflowHandle<A, W>
+  list(query?: RunQuery<WorkflowName<A>>): Promise<RunPage<WorkflowName<A>>>
   /** Starts a run at each time of a cron expression. It replaces a schedule of the same name. */
   schedule<W extends WorkflowName<A>>(
     name: W,
@@ -160,6 +139,14 @@ export interface Workflows<A = unknown> {
   ): Promise<{ readonly dueAt: number }>
   /** Resolves with false if there was no such schedule. */
   unschedule(name: WorkflowName<A>, schedule: string): Promise<boolean>
+}
+
+/** Another name of {@link WorkflowClient}. */
+export type Workflows<A = unknown> = WorkflowClient<A>
+
+/** The part of a node or client that lists runs. */
+export interface RunListing<A = unknown> {
+  readonly workflows: Pick<WorkflowClient<A>, 'list'>
 }
 
 /** The option `user` finds the original, as in `get`. A fork belongs to the original's user. */

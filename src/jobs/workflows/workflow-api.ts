@@ -166,16 +166,45 @@ type StepResult<T, A> = Stored<
  * The code between steps runs again at each replay. It must decide in the same way each time, and
  * must await only steps.
  */
-export interface WorkflowRun<A = unknown, W = string> {
+export interface RunContext<A = unknown, W = string> {
   readonly id: string
+  /**
+   * The id by which a handle reaches this run, for links and callbacks. It differs from `id` once
+   * the run is kept under another id, so read it only in a step.
+   */
+  readonly currentId: string
   /** The application's user for whom the run was started. It has no `data`. */
   readonly user: User | undefined
   /** It is undefined if there are none. Pass it on as `tags` to the work that a step sends. */
   readonly tags?: Tags | undefined
   /** If a schedule has started the run, the time at which it was due, however late it runs. */
   readonly scheduledFor: Date | undefined
+  /** The event that has started the run. For a debounce or a batch, it is the last one. */
+  readonly event: { readonly name: EventName<A>; readonly id: string } | undefined
   /** Whether this branch or the run has been cancelled, so that the code is cleaning up. */
   readonly isCancelled: boolean
+  /**
+   * Runs a long function that saves checkpoints, from which its next attempt goes on. The option
+   * `checkpoint` is the value for the first attempt.
+   */
+  step<T, Name extends CheckpointStep<A, W>>(
+    name: Name,
+    work: (
+      step: ResumableStep<
+        CheckpointValue<A, W, Name, 'output'>,
+        CheckpointValue<A, W, Name, 'input'>
+      >,
+    ) => T,
+    options: StepOptions<StepLimits> & {
+      readonly checkpoint: CheckpointValue<A, W, Name, 'input'>
+    },
+  ): Promise<StepResult<Awaited<T>, A>>
+  /** If the API does not declare the checkpoint of a step, the option gives it its type. */
+  step<T, Value, Name extends string = string>(
+    name: Name extends CheckpointStep<A, W> ? never : Name,
+    work: (step: ResumableStep<StepResult<Value, A>>) => T,
+    options: StepOptions<StepLimits> & { readonly checkpoint: Value },
+  ): Promise<StepResult<Awaited<T>, A>>
   /** Runs a function, and stores its result. The result is the stored one, decoded again. */
   step<T>(
     name: string,
@@ -209,6 +238,13 @@ export interface WorkflowRun<A = unknown, W = string> {
     input: WorkflowInput<A, C, 'input'>,
     options?: ChildOptions,
   ): Promise<StepResult<WorkflowResult<A, C>, A>>
+  /** Sends an event once, as a step. It inherits the run's tags. Resolves with the event's id. */
+  sendEvent<E extends EventName<A>>(
+    name: string,
+    event: E,
+    data: EventData<A, E>,
+    options?: Omit<EventOptions, 'transaction'>,
+  ): Promise<string>
   /** Waits without a worker, for a number of milliseconds or until a time. */
   sleep(name: string, time: SleepTime): Promise<void>
   /** Waits for the oldest of several signals, and uses only that one. */
@@ -233,18 +269,34 @@ export interface WorkflowRun<A = unknown, W = string> {
     options: WaitOptions,
   ): Promise<SignalValue<A, W, S, 'output'> | undefined>
   /**
+   * Waits without a worker for the oldest request of this name, and answers it with what `handle`
+   * returns. `handle` is code of the workflow: it may await steps, and runs again at each replay.
+   * This resolves with undefined if no request has arrived by the timeout. It needs a worker on
+   * Node.js.
+   */
+  answer<R extends RequestName<A, W>>(
+    request: R,
+    handle: RequestHandler<A, W, R>,
+    options?: AnswerOptions<RequestInput<A, W, R, 'output'>> & { readonly timeoutMs?: undefined },
+  ): Promise<Answered<A, W, R>>
+  answer<R extends RequestName<A, W>>(
+    request: R,
+    handle: RequestHandler<A, W, R>,
+    options: AnswerOptions<RequestInput<A, W, R, 'output'>>,
+  ): Promise<Answered<A, W, R> | undefined>
+  /**
    * Runs branches until the first one ends, and cancels the others: their steps abort, their waits
    * use no signal, and their jobs and children are cancelled. It settles like the first branch,
    * once all have cleaned up. Each branch must begin its steps through its own argument.
    */
-  race<Branches extends Record<string, (branch: WorkflowRun<A, W>) => unknown>>(
+  race<Branches extends Record<string, (branch: RunContext<A, W>) => unknown>>(
     branches: Branches,
   ): Promise<RaceWinner<Branches>>
   /**
    * Runs a branch that no cancellation interrupts. If one has come meanwhile, this rejects with it
    * when the branch has ended. Use it for cleanup that also runs without a cancellation.
    */
-  shield<T>(define: (branch: WorkflowRun<A, W>) => T): Promise<Awaited<T>>
+  shield<T>(define: (branch: RunContext<A, W>) => T): Promise<Awaited<T>>
   /** A step that stores the present time of the storage, in Unix milliseconds. */
   now(name: string): Promise<number>
   /** A step that stores a random UUID. */
@@ -263,85 +315,11 @@ export interface WorkflowRun<A = unknown, W = string> {
   reportProgress(progress: WorkflowProgress<A, W, unknown>): void
 }
 
-/**
- * What the function of a workflow receives: a {@link WorkflowRun} with requests and checkpoints.
- */
-export interface RunContext<A = unknown, W = string> extends WorkflowRun<A, W> {
-  /**
-   * Runs a long function that saves checkpoints, from which its next attempt goes on. The option
-   * `checkpoint` is the value for the first attempt.
-   */
-  step<T, Name extends CheckpointStep<A, W>>(
-    name: Name,
-    work: (
-      step: ResumableStep<
-        CheckpointValue<A, W, Name, 'output'>,
-        CheckpointValue<A, W, Name, 'input'>
-      >,
-    ) => T,
-    options: StepOptions<StepLimits> & {
-      readonly checkpoint: CheckpointValue<A, W, Name, 'input'>
-    },
-  ): Promise<StepResult<Awaited<T>, A>>
-  /** If the API does not declare the checkpoint of a step, the option gives it its type. */
-  step<T, Value, Name extends string = string>(
-    name: Name extends CheckpointStep<A, W> ? never : Name,
-    work: (step: ResumableStep<StepResult<Value, A>>) => T,
-    options: StepOptions<StepLimits> & { readonly checkpoint: Value },
-  ): Promise<StepResult<Awaited<T>, A>>
-  /** Runs a function, and stores its result. The result is the stored one, decoded again. */
-  step<T>(
-    name: string,
-    work: (step: Step<WorkflowChunk<A, W>>) => T,
-    options?: StepOptions<StepLimits>,
-  ): Promise<StepResult<Awaited<T>, A>>
-  /**
-   * Waits without a worker for the oldest request of this name, and answers it with what `handle`
-   * returns. `handle` is code of the workflow: it may await steps, and runs again at each replay.
-   * This resolves with undefined if no request has arrived by the timeout. It needs a worker on
-   * Node.js.
-   */
-  answer<R extends RequestName<A, W>>(
-    request: R,
-    handle: RequestHandler<A, W, R>,
-    options?: AnswerOptions<RequestInput<A, W, R, 'output'>> & { readonly timeoutMs?: undefined },
-  ): Promise<Answered<A, W, R>>
-  answer<R extends RequestName<A, W>>(
-    request: R,
-    handle: RequestHandler<A, W, R>,
-    options: AnswerOptions<RequestInput<A, W, R, 'output'>>,
-  ): Promise<Answered<A, W, R> | undefined>
-  /** See {@link WorkflowRun.race}. */
-  race<Branches extends Record<string, (branch: RunContext<A, W>) => unknown>>(
-    branches: Branches,
-  ): Promise<RaceWinner<Branches>>
-  /** See {@link WorkflowRun.shield}. */
-  shield<T>(define: (branch: RunContext<A, W>) => T): Promise<Awaited<T>>
-}
+/** Another name of {@link RunContext}. */
+export type WorkflowRun<A = unknown, W = string> = RunContext<A, W>
 
-/** What the function of a workflow receives. A test double of {@link RunContext} can do less. */
-export interface EventRunContext<A = unknown, W = string> extends RunContext<A, W> {
-  /**
-   * The id by which a handle reaches this run, for links and callbacks. It differs from `id` once
-   * the run is kept under another id, so read it only in a step. Only a test double lacks it.
-   */
-  readonly currentId?: string
-  /** The event that has started the run. For a debounce or a batch, it is the last one. */
-  readonly event: { readonly name: EventName<A>; readonly id: string } | undefined
-  /** Sends an event once, as a step. It inherits the run's tags. Resolves with the event's id. */
-  sendEvent<E extends EventName<A>>(
-    name: string,
-    event: E,
-    data: EventData<A, E>,
-    options?: Omit<EventOptions, 'transaction'>,
-  ): Promise<string>
-  /** See {@link WorkflowRun.race}. */
-  race<Branches extends Record<string, (branch: EventRunContext<A, W>) => unknown>>(
-    branches: Branches,
-  ): Promise<RaceWinner<Branches>>
-  /** See {@link WorkflowRun.shield}. */
-  shield<T>(define: (branch: EventRunContext<A, W>) => T): Promise<Awaited<T>>
-}
+/** Another name of {@link RunContext}. */
+export type EventRunContext<A = unknown, W = string> = RunContext<A, W>
 
 /** A run that has failed or was cancelled, as a hook receives it. */
 export interface EndedRun<Input = unknown> {
@@ -385,7 +363,7 @@ export interface WorkflowMethods<A = unknown> {
   workflow<W extends WorkflowName<A>>(
     name: W,
     define: (
-      run: EventRunContext<A, W>,
+      run: RunContext<A, W>,
       input: WorkflowInput<A, W, 'output'>,
     ) => WorkflowResult<A, W> | Continuation | PromiseLike<WorkflowResult<A, W> | Continuation>,
     options?: WorkflowOptions<WorkflowInput<A, W, 'output'>, StepLimits> &
@@ -400,7 +378,7 @@ export interface UntypedWorkflowMethods extends Pick<WorkflowMethods, 'workflows
   /** Defines a workflow: it declares the workflow's queue, and works on its runs. */
   workflow<Input = unknown>(
     name: string,
-    define: (run: EventRunContext, input: Input) => unknown,
+    define: (run: RunContext, input: Input) => unknown,
     options?: WorkflowOptions<Input, StepLimits> & TriggerOptions,
   ): WorkflowWorker
 }

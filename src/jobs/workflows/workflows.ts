@@ -24,7 +24,6 @@ import type {
   StartOrSignalOptions,
   WorkflowClient,
   WorkflowControl,
-  WorkflowHandle,
   WorkflowScheduleOptions,
 } from './start-api.ts'
 import type { WorkerClient } from './worker.ts'
@@ -166,7 +165,7 @@ export class ClientWorkflows implements WorkflowClient {
 
   #handle(workflow: string, job: Job): RunHandle {
     const client = this.#client
-    const signal: WorkflowHandle['signal'] = async (name, given, options = {}) => {
+    const signal: RunHandle['signal'] = async (name, given, options = {}) => {
       checkName('the name of a signal', name)
       checkWorkflowOptions('signal', options)
       const { transaction } = withPinnedTransaction(options)

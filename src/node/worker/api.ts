@@ -115,7 +115,7 @@ export interface DatabaseWorker<A = unknown>
     Pick<WorkflowMethods<A>, 'workflow'>,
     Pick<TypedQueueMethods<A>, 'consume' | 'consumeBatch' | 'declareQueue'> {
   /** Starts, finds and schedules runs. */
-  readonly workflows: DatabaseClient<A>['workflows'] & ServerMethods<A>['workflows']
+  readonly workflows: DatabaseClient<A>['workflows']
   /** Manages the schedules of queues. */
   readonly queues: Pick<QueueManagement<SentPayloads<A>>, 'schedule' | 'unschedule'>
 }

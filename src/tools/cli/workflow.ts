@@ -6,8 +6,8 @@ import {
   JobError,
   type JobQuery,
   RequestTimeoutError,
+  type RunHandle,
   RunRequestError,
-  type WorkflowHandle,
 } from '../../client-node.ts'
 import { duration, shellCommand } from '../../core/telemetry/index.ts'
 import { encodeJson, RawJson, workflowQueue } from '../../core/wire/index.ts'
@@ -222,7 +222,7 @@ function change(
   [name, id]: readonly [workflow: string, id: string],
   flags: ConnectionFlags,
   done: string,
-  act: (run: WorkflowHandle) => Promise<boolean>,
+  act: (run: RunHandle) => Promise<boolean>,
 ): Promise<void> {
   return withClient(flags, async (client) => {
     const run = client.workflows.get(name, id)

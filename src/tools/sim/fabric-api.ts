@@ -4,7 +4,6 @@ import type { Env, Random } from '../../core/base/index.ts'
 import type { FunctionOptions } from '../../core/rpc/index.ts'
 import type { Connection, DialOptions } from '../../core/transport/index.ts'
 import type { Problem } from '../../core/wire/index.ts'
-import type { ServerMethods } from '../../jobs/api/server-methods.ts'
 import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import type { Contract, Node, SettingsInput } from '../../node/app/index.ts'
 import type { Conditions } from './conditions.ts'
@@ -115,7 +114,7 @@ export interface Fabric<C extends SimClient = SimClient> {
    *
    * @throws {Error} If the node is not running.
    */
-  node(index: number): Node & ServerMethods
+  node(index: number): Node
   /** Returns the state of a node. `changing` means that it is starting or stopping. */
   state(index: number): 'up' | 'down' | 'changing'
   /**

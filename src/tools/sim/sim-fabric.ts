@@ -10,7 +10,6 @@
 import { defined, type Env, type Random } from '../../core/base/index.ts'
 import type { FunctionOptions } from '../../core/rpc/index.ts'
 import { copyValue, InvalidOptionError, type Problem } from '../../core/wire/index.ts'
-import type { ServerMethods } from '../../jobs/api/server-methods.ts'
 import {
   createNode,
   loadMonitoring,
@@ -47,7 +46,7 @@ const SKIP_STOP_MS = 2_000
 interface NodeSlot<C> {
   readonly host: SimHost
   readonly machine: SimMachine
-  node: (Node & ServerMethods) | undefined
+  node: Node | undefined
   readonly functions: Map<
     string,
     { readonly target: Target; readonly options: FunctionOptions | undefined }
@@ -160,7 +159,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     this.#world.fault(kind, who, message)
   }
 
-  node(index: number): Node & ServerMethods {
+  node(index: number): Node {
     const { node } = this.#slot(index)
     if (node === undefined) throw new Error(`node ${index} is down`)
     return node

@@ -10,7 +10,6 @@ import {
   type Listener,
   type Network,
 } from '../../core/transport/index.ts'
-import type { ServerMethods } from '../../jobs/api/server-methods.ts'
 import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import {
   type Contract,
@@ -59,7 +58,7 @@ export interface SocketFabric extends AsyncDisposable {
    * Returns a running node.
    * @throws {Error} If the node is down.
    */
-  node(index: number): Node & ServerMethods
+  node(index: number): Node
   /**
    * Returns the URL on which a node listens. It stays the same after a restart.
    * @throws {Error} If the node has never been started.
@@ -106,7 +105,7 @@ const SETTINGS: SettingsInput = {
 }
 
 interface NodeSlot {
-  node: (Node & ServerMethods) | undefined
+  node: Node | undefined
   url: string | undefined
   readonly listeners: Set<Listener>
   /** The connections that the node has dialed, each with the index of its target. */
@@ -177,7 +176,7 @@ class RunningFabric implements SocketFabric {
     return this.#slots.flatMap(({ node }) => node ?? [])
   }
 
-  node(index: number): Node & ServerMethods {
+  node(index: number): Node {
     const { node } = this.#slot(index)
     if (node === undefined) throw new Error(`node ${index} is down`)
     return node

@@ -3,7 +3,7 @@
  * enable.
  */
 
-import type { Client, RunListing, TypedClient } from '../../client.ts'
+import type { Client, TypedClient } from '../../client.ts'
 import type { Callable } from '../../core/client/callable.ts'
 import type {
   FunctionName,
@@ -11,7 +11,6 @@ import type {
   Implementation,
 } from '../../core/client/contract/api-types.ts'
 import type { Call, FunctionOptions } from '../../core/rpc/index.ts'
-import type { ServerMethods } from '../../jobs/api/server-methods.ts'
 import type { NamedSystems, Node, TypedNode } from '../../node/app/index.ts'
 import type { Fabric, FabricOptions } from '../sim/index.ts'
 import type { SocketFabric, SocketFabricOptions } from './socket-fabric.ts'
@@ -47,17 +46,17 @@ export interface TestFabricOf<N> extends Omit<Fabric<Client>, 'node'> {
    * Returns a running node.
    * @throws {Error} If the node is not running.
    */
-  node(index: number): N & ServerMethods
+  node(index: number): N
 }
 
-export interface SocketFabricOf<N, A = unknown> extends Omit<SocketFabric, 'node' | 'nodes'> {
+export interface SocketFabricOf<N> extends Omit<SocketFabric, 'node' | 'nodes'> {
   /** The running nodes, in index order. */
   readonly nodes: readonly N[]
   /**
    * Returns a running node.
    * @throws {Error} If the node is down.
    */
-  node(index: number): N & ServerMethods<A>
+  node(index: number): N
 }
 
 /**
@@ -66,9 +65,9 @@ export interface SocketFabricOf<N, A = unknown> extends Omit<SocketFabric, 'node
  */
 export interface TypedTestFabric<A, On extends keyof NamedSystems = never>
   extends Omit<Fabric<Client>, 'call' | 'client' | 'node' | 'opening' | 'register'> {
-  node(index: number): TypedNode<A, On> & ServerMethods<A>
-  client(index: number): Promise<TypedClient<A> & RunListing<A>>
-  opening(index: number): Promise<TypedClient<A> & RunListing<A>>
+  node(index: number): TypedNode<A, On>
+  client(index: number): Promise<TypedClient<A>>
+  opening(index: number): Promise<TypedClient<A>>
   register<K extends FunctionName<A>>(
     index: number,
     name: K,
@@ -89,6 +88,5 @@ export interface TypedTestFabric<A, On extends keyof NamedSystems = never>
 }
 
 export type TypedSocketFabric<A, On extends keyof NamedSystems = never> = SocketFabricOf<
-  TypedNode<A, On>,
-  A
+  TypedNode<A, On>
 >

@@ -1,6 +1,6 @@
 /** What users and their hook learn about the runs that events have started. */
 import { expect, it } from 'vitest'
-import type { AttachOptions, ServerMethods } from '../../../src/index.ts'
+import type { AttachOptions } from '../../../src/index.ts'
 import { listRuns, startSite } from './users-world.ts'
 
 async function withCarts(canFollow: AttachOptions['canFollow']) {
@@ -9,7 +9,7 @@ async function withCarts(canFollow: AttachOptions['canFollow']) {
     on: { event: 'added', key: 'cart' },
     cancelOn: { event: 'left', match: 'user' },
   })
-  const { events } = node as typeof node & ServerMethods
+  const { events } = node
   for (const id of ['acme', 'other']) {
     const data = { cart: `cart:${id}`, user: 1 }
     await (await events.send('added', data, { id, tags: { tenant: id } })).effects()

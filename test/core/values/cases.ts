@@ -6,9 +6,9 @@
 import type {
   Call,
   Client,
-  EventRunContext,
   Node,
   QueuedMessage,
+  RunContext,
   SentEvent,
   ServerMethods,
 } from '../../../src/index.ts'
@@ -74,7 +74,7 @@ async function triggered({ api }: Stage, sent: SentEvent | undefined): Promise<R
   return resultOf(api.workflows.get('echo', `${effect?.runId}`))
 }
 
-function runOf({ api }: Stage, work: (run: EventRunContext, input: never) => unknown) {
+function runOf({ api }: Stage, work: (run: RunContext, input: never) => unknown) {
   inside.work = work
   return api.workflows.start('inside', null)
 }

@@ -12,7 +12,6 @@ import {
   serveChat,
   UserFacingError,
 } from '../../../src/ai.ts'
-import type { ServerMethods } from '../../../src/index.ts'
 import { createNode, type Node, RpcError } from '../../../src/index.ts'
 import { OWN_OPTIONS } from '../../../src/integrations/ai/chat-api.ts'
 import { serve } from '../../support/http-server.ts'
@@ -548,7 +547,7 @@ describe('a question of the server', () => {
       "tag 'customer'",
     )
     await worker.ask({ ...question, tags: { customer: 'ada', ticket: '7' } })
-    const { runs } = await (node as typeof node & ServerMethods).workflows.list({
+    const { runs } = await node.workflows.list({
       tags: { customer: 'ada' },
     })
     expect(runs.map(({ tags }) => tags.ticket)).toEqual(['7', undefined])

@@ -1,8 +1,8 @@
 /** The workflows that all seeds share. Their steps write what they do into each seed's history. */
 import type { Env } from '../../../src/core/base/index.ts'
 import {
-  type EventRunContext,
   NonRetryableError,
+  type RunContext,
   type TriggerOptions,
   type WorkflowOptions,
 } from '../../../src/index.ts'
@@ -78,11 +78,11 @@ export class Application {
       receives: ['order.noted', 'order.closed', { event: 'user.moved', match: 'user' }],
       cancelOn: ['order.paid', { event: 'user.deleted', match: 'user' }],
     }
-    const work = (run: EventRunContext, item: Item) => this.#order(name, run, item)
+    const work = (run: RunContext, item: Item) => this.#order(name, run, item)
     return host.workflow<Item>(name, work, { onError() {}, ...triggers, ...more })
   }
 
-  async #order(workflow: string, run: EventRunContext, first: Item): Promise<void> {
+  async #order(workflow: string, run: RunContext, first: Item): Promise<void> {
     try {
       for (let [count, item] = [0, first]; ; count++) {
         await this.#handle(run, `work-${count}`, taskOf(workflow, run, first, item))
@@ -99,7 +99,7 @@ export class Application {
     }
   }
 
-  async #chat(run: EventRunContext, first: Item): Promise<unknown> {
+  async #chat(run: RunContext, first: Item): Promise<unknown> {
     for (let count = 0; ; count++) {
       const item = (await run.waitFor('chat.said', { step: `wait-${count}` })) as Item
       await this.#handle(run, `work-${count}`, taskOf('chat', run, first, item))
@@ -108,7 +108,7 @@ export class Application {
   }
 
   #single(workflow: string) {
-    return async (run: EventRunContext, item: Item): Promise<void> => {
+    return async (run: RunContext, item: Item): Promise<void> => {
       if (item.trouble === 'sticks') {
         await run.step('stick', () => void this.stuck.add(run.id))
         await run.waitFor('help')
@@ -118,7 +118,7 @@ export class Application {
   }
 
   #batch(workflow: string) {
-    return (run: EventRunContext, items: [Item, ...Item[]]): Promise<unknown> => {
+    return (run: RunContext, items: [Item, ...Item[]]): Promise<unknown> => {
       const tasks = items.map((item) => taskOf(workflow, run, items[0], item))
       return items[0].way === 'child'
         ? run.child('work', 'task', tasks)
@@ -126,7 +126,7 @@ export class Application {
     }
   }
 
-  async #handle(run: EventRunContext, name: string, task: Task): Promise<unknown> {
+  async #handle(run: RunContext, name: string, task: Task): Promise<unknown> {
     const { key, way } = task.item
     if (way === 'child') return run.child(name, 'task', [task])
     if (way === 'job') return run.job(name, 'tasks', task, { orderKey: key })
@@ -134,7 +134,7 @@ export class Application {
     return this.#step(run, name, [task])
   }
 
-  #step(run: EventRunContext, name: string, tasks: readonly Task[]): Promise<unknown> {
+  #step(run: RunContext, name: string, tasks: readonly Task[]): Promise<unknown> {
     const way = tasks[0]?.item.way
     const work = async ({ idempotencyKey }: { readonly idempotencyKey: string }) => {
       try {
@@ -175,7 +175,7 @@ export class Application {
 function define<Input>(
   host: Host,
   name: string,
-  work: (run: EventRunContext, input: Input) => unknown,
+  work: (run: RunContext, input: Input) => unknown,
   options: Pick<WorkflowOptions, 'queue'> & TriggerOptions = {},
 ): Promise<void> {
   return host.workflow<Input>(name, work, { onError() {}, ...options }).ready
@@ -183,7 +183,7 @@ function define<Input>(
 
 export function taskOf(
   workflow: string,
-  { id, tags }: Pick<EventRunContext, 'id' | 'tags'>,
+  { id, tags }: Pick<RunContext, 'id' | 'tags'>,
   first: Item,
   item: Item = first,
 ): Task {

@@ -70,7 +70,7 @@ async function loseKey(storage: Parameters<typeof nodesOn>[0]) {
   await first.stop()
   const node = await start(WITHOUT_KEY)
   await serve(node)
-  return node as Node & ServerMethods
+  return node
 }
 
 async function expectKeyError(way: string, call: Promise<unknown> | undefined): Promise<void> {

@@ -1,7 +1,6 @@
 /** A node without keys shares a database with a worker that encrypts its events. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { Node, ServerMethods } from '../../../src/index.ts'
 import { QueueFront } from '../../../src/jobs/server/front/queue-front.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
@@ -31,7 +30,7 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
     })
     await worker.setUp()
     const settings = { clusterId: place.clusterId }
-    const node = (await startNode(database.url, settings, options)) as Node & ServerMethods
+    const node = await startNode(database.url, settings, options)
     onTestFinished(() => node.stop())
     await worker.events.send('user.created', 'first')
     await vi.waitFor(() => expect(node.diagnosis().key_faults).toHaveLength(1), PATIENTLY)

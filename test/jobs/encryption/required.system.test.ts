@@ -1,11 +1,6 @@
 /** A queue that requires encryption, on real storages. */
 import { describe, expect, it } from 'vitest'
-import {
-  isEncryptionError,
-  type Node,
-  type ServerMethods,
-  type SettingsInput,
-} from '../../../src/index.ts'
+import { isEncryptionError, type SettingsInput } from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { sampleTests } from '../../support/sampled.ts'
@@ -45,7 +40,7 @@ describe.runIf(isPostgresNeeded)('requireEncryption', () => {
       await startWaiting(first, 'mixed')
       await first.stop()
 
-      const node = (await start()) as Node & ServerMethods
+      const node = await start()
       const { events, workflows } = node
       await workflows.get('ask', 'mixed').signal('go', 'in plain text')
       await serve(node).ready
@@ -122,7 +117,7 @@ describe.runIf(isPostgresNeeded)('requireEncryption', () => {
       const on = { event: 'used', batch: { max: 6, maxMs: 600_000 } }
       const later = Array<string>(5).fill(MARKER)
       for (const keys of [undefined, withKeys('k1')]) {
-        const node = (await nodesOn(settings).start(keys)) as Node & ServerMethods
+        const node = await nodesOn(settings).start(keys)
         await node.workflow('bill', (_, input) => batch.resolve(input), { on }).ready
         const sent = await node.events.sendMany(
           (keys ? later : ['older']).map((data) => ({ name: 'used', data })),

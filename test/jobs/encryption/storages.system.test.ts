@@ -1,7 +1,7 @@
 /** Encryption on real storages, through restarts with other keys. */
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import type { EncryptionOptions, Node, ServerMethods, SettingsInput } from '../../../src/index.ts'
+import type { EncryptionOptions, Node, SettingsInput } from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { sampleTests } from '../../support/sampled.ts'
@@ -42,7 +42,7 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
 
     it('lets an event cancel the run of its key, with a readable reason', async () => {
       const settings = storage()
-      const node = (await nodesOn(settings).start(withKeys('k1'))) as Node & ServerMethods
+      const node = await nodesOn(settings).start(withKeys('k1'))
       const options = {
         on: { event: 'said', key: 'key' },
         receives: 'said',

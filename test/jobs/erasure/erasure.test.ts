@@ -1,7 +1,7 @@
 /** Erasures through crashes and outages, in virtual time. */
 
 import { expect, it, onTestFinished } from 'vitest'
-import type { EventRunContext, Node, ServerMethods } from '../../../src/index.ts'
+import type { Node, RunContext } from '../../../src/index.ts'
 import { JOB_PARTS } from '../../../src/jobs/storage/index.ts'
 import { sampleOf } from '../../support/sampled.ts'
 import { pause as pauseIn, simulated } from '../workflows/generated/worlds.ts'
@@ -26,7 +26,7 @@ it('ends although the last request of a merge was lost', () => checkErasures(sim
 it('keeps refusing an erased id after its queue was merged', async () => {
   const world = await simulated(1, true)
   onTestFinished(() => world.close())
-  const [ada, bob] = [world.node(0), world.node(1)] as [Node, Node & ServerMethods]
+  const [ada, bob] = [world.node(0), world.node(1)] as [Node, Node]
   const submit = (node: Node) => world.settle(node.submit('mails', 0, { messageId: 'a', tags }))
   for (const node of [ada, bob])
     await world.settle(node.declareQueue('mails').then(() => pauseIn(world.env, 200)))
@@ -181,7 +181,7 @@ it.each(
   async ({ returns, triggers }) => {
     const { fabric, node, pause } = await setUp()
     const seen: unknown[] = []
-    const work = async (run: EventRunContext, input: unknown) => {
+    const work = async (run: RunContext, input: unknown) => {
       seen.push(input)
       for (let count = 0; ; count++) seen.push(await run.waitFor('changed', { step: `${count}` }))
     }

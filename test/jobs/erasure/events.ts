@@ -1,7 +1,7 @@
 /** An erasure reaches the data of events wherever they are on their way. */
 import { randomUUID } from 'node:crypto'
 import { expect, it, onTestFinished } from 'vitest'
-import type { EventRunContext, TriggerOptions } from '../../../src/index.ts'
+import type { RunContext, TriggerOptions } from '../../../src/index.ts'
 import type { QueueApi } from '../../../src/jobs/server/serving/queue-api.ts'
 import { queueSystem } from '../../../src/jobs/server/system.ts'
 import { type Site, WAIT } from './promises.ts'
@@ -16,7 +16,7 @@ export const TRIGGERS = {
 export function eventErasurePromises(site: () => Site): void {
   async function setUp(
     triggers: (event: string) => TriggerOptions,
-    work = (_: EventRunContext): unknown => null,
+    work = (_: RunContext): unknown => null,
   ) {
     const { eraser, node, stored } = site()
     const [name, marker] = [`n${randomUUID().slice(0, 8)}`, randomUUID()]

@@ -1,14 +1,14 @@
 /** What an erasure promises on every storage. */
 import { randomUUID } from 'node:crypto'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import type { Erasing, Job, Node, ServerMethods } from '../../../src/index.ts'
+import type { Erasing, Job, Node } from '../../../src/index.ts'
 import { JOB_RELAY_HEADER, jobWaiterHeaders } from '../../../src/jobs/wire/index.ts'
 import { collect } from '../../support/collect.ts'
 import { fail, suspended } from '../workflows/flows.ts'
 
 export interface Site {
   /** It has the queues and the workers. */
-  readonly node: Node & ServerMethods
+  readonly node: Node
   readonly eraser: Erasing
   /** Returns all that is stored. Memory has nothing to read. */
   readonly stored?: () => Promise<string>

@@ -1,6 +1,6 @@
 /** The later events of a key do not pass one that a full workflow has refused. */
 import { expect, it, onTestFinished, vi } from 'vitest'
-import type { EventRunContext, TriggerOptions } from '../../../src/index.ts'
+import type { RunContext, TriggerOptions } from '../../../src/index.ts'
 import { FailedLanes } from '../../../src/jobs/server/events/failed-lanes.ts'
 import { LaneLines, type Line } from '../../../src/jobs/server/events/lane-lines.ts'
 import {
@@ -19,7 +19,7 @@ async function setUp(triggers: TriggerOptions, limits: object) {
   onTestFinished(() => fabric.close())
   const node = fabric.node(0)
   const got: number[] = []
-  async function work(run: EventRunContext): Promise<void> {
+  async function work(run: RunContext): Promise<void> {
     for (const step of ['first', 'second']) {
       const { n } = (await run.waitFor('paid', { step })) as { n: number }
       await run.step(`note-${step}`, () => got.push(n))

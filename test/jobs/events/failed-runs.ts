@@ -1,6 +1,6 @@
 /** What failed runs promise on every storage. Each scenario uses both nodes of a world. */
 import { expect, vi } from 'vitest'
-import type { EventRunContext, Node, ServerMethods, TriggerOptions } from '../../../src/index.ts'
+import type { Node, RunContext, TriggerOptions } from '../../../src/index.ts'
 import type { Queue } from '../../../src/jobs/server/front/queue.ts'
 import { pause, type World } from '../workflows/generated/worlds.ts'
 
@@ -18,15 +18,15 @@ export class Outage {
     this.#world = world
   }
 
-  node(index = 1): Node & ServerMethods {
-    return this.#world.node(index) as Node & ServerMethods
+  node(index = 1): Node {
+    return this.#world.node(index) as Node
   }
 
   queue(): Queue {
     return this.node(0).queues?.get(`workflow.${this.name}`) as unknown as Queue
   }
 
-  async define(triggers: TriggerOptions, work: (run: EventRunContext) => unknown, index = 0) {
+  async define(triggers: TriggerOptions, work: (run: RunContext) => unknown, index = 0) {
     const worker = this.node(index).workflow(this.name, work, { onError() {}, ...triggers })
     await worker.ready
     return worker
@@ -40,7 +40,7 @@ export class Outage {
       receives: [say, this.event('note')],
       cancelOn: this.event('stop'),
     }
-    const work = async (run: EventRunContext) => {
+    const work = async (run: RunContext) => {
       for (let n = 0, text = ''; text !== 'bye'; n++) {
         text = ((await run.waitFor(say, { step: `wait-${n}` })) as { text: string }).text
         await this.step(run, `${run.id} ${text}`)
@@ -49,7 +49,7 @@ export class Outage {
     return this.define(triggers, work, index)
   }
 
-  step(run: EventRunContext, name: string): Promise<unknown> {
+  step(run: RunContext, name: string): Promise<unknown> {
     return run.step(
       name,
       ({ idempotencyKey }) => {

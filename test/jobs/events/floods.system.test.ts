@@ -37,7 +37,7 @@ describe.runIf(isPostgresNeeded)('a flood in PostgreSQL', () => {
       on: { event: 'placed', key: 'key' },
       receives: ['paid', { event: 'moved', match: 'user' }],
     }
-    const work = async (run: mpreg.EventRunContext) => [
+    const work = async (run: mpreg.RunContext) => [
       await run.waitFor('paid'),
       await run.waitFor('moved'),
     ]

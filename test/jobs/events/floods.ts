@@ -1,11 +1,11 @@
 /** Checks the order of deliveries behind one tenant's import, which has a key for each event. */
 import { expect, vi } from 'vitest'
-import type { Node, ServerMethods, TriggerOptions } from '../../../src/index.ts'
+import type { Node, TriggerOptions } from '../../../src/index.ts'
 import { Collectors } from '../../../src/jobs/server/events/collectors.ts'
 import { TriggeredRuns } from '../../../src/jobs/server/events/triggered-runs.ts'
 import { DAY } from './model.ts'
 
-type SendOptions = Parameters<ServerMethods['events']['sendMany']>[1]
+type SendOptions = Parameters<Node['events']['sendMany']>[1]
 
 interface Surroundings {
   pause(): Promise<unknown>
@@ -22,7 +22,7 @@ const TRIGGERS: Record<string, TriggerOptions> = {
 }
 
 export async function checkFlood(
-  node: Node & ServerMethods,
+  node: Node,
   { inTransaction = (work) => work({}), pause }: Surroundings,
 ): Promise<void> {
   for (const [name, triggers] of Object.entries(TRIGGERS)) {

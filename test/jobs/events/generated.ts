@@ -9,7 +9,7 @@ import type { Client } from 'pg'
 import { expect } from 'vitest'
 import { createSeededRandom, type Random } from '../../../src/core/base/index.ts'
 import type {
-  EventRunContext,
+  RunContext,
   SentEvent,
   TriggerOptions,
   WorkflowOptions,
@@ -119,14 +119,14 @@ class Stream {
     return this.#random.pick(all) as T
   }
 
-  async #answer(run: EventRunContext): Promise<void> {
+  async #answer(run: RunContext): Promise<void> {
     const data = (await run.waitFor('a')) as Event['data']
     await run.step('answer', ({ idempotencyKey }) => void this.#chat.set(idempotencyKey, data))
   }
 
   async #define(
     name: string,
-    work: (run: EventRunContext, input: unknown) => unknown,
+    work: (run: RunContext, input: unknown) => unknown,
     options: TriggerOptions & WorkflowOptions,
     client = this.#pick(this.clients),
   ): Promise<void> {
@@ -257,7 +257,7 @@ class Stream {
   }
 }
 
-async function waitForCancellation(run: EventRunContext): Promise<void> {
+async function waitForCancellation(run: RunContext): Promise<void> {
   try {
     await run.sleep('wait', DAY)
   } finally {

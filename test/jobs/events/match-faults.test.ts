@@ -1,6 +1,6 @@
 /** The option `match` with debounces, erasures and crashes. */
 import { expect, it, onTestFinished, vi } from 'vitest'
-import type { EventRunContext, TriggerOptions } from '../../../src/index.ts'
+import type { RunContext, TriggerOptions } from '../../../src/index.ts'
 import { LocalJobs } from '../../../src/jobs/server/engines/local/jobs/local-jobs.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { STORED } from '../workflows/sim-world.ts'
@@ -13,7 +13,7 @@ const matches = {
   receives: { event: 'moved', match: 'user' },
   cancelOn: { event: 'left', match: 'user' },
 }
-const sleep = (run: EventRunContext) => run.sleep('wait', DAY)
+const sleep = (run: RunContext) => run.sleep('wait', DAY)
 
 async function shop(on: TriggerOptions['on']) {
   const fabric = await createTestFabric({ nodes: 1, seed: 1, disks: true, settings: STORED })

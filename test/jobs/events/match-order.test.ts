@@ -1,6 +1,6 @@
 /** A local queue orders matches as it has stored them, whatever its clock says. */
 import { describe, expect, it, onTestFinished } from 'vitest'
-import type { EventRunContext } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { STORED } from '../workflows/sim-world.ts'
 import { storedRuns } from './judge.ts'
@@ -10,7 +10,7 @@ const TRIGGERS = {
   on: { event: 'placed', key: 'key' },
   receives: { event: 'moved', match: 'user' },
 }
-const sleep = (run: EventRunContext) => run.sleep('wait', DAY)
+const sleep = (run: RunContext) => run.sleep('wait', DAY)
 const data = (n: number) => ({ key: 'x', n, user: 'ada' })
 
 async function pausedShop(disks: boolean) {

@@ -1,7 +1,7 @@
 /** Sends random events to a workflow with `match`, and compares its runs with a model. */
 import { expect } from 'vitest'
 import { createSeededRandom } from '../../../src/core/base/index.ts'
-import type { EventRunContext, SentEvent } from '../../../src/index.ts'
+import type { RunContext, SentEvent } from '../../../src/index.ts'
 import type { startNode } from '../../support/nodes.ts'
 
 export type EventNode = Pick<
@@ -59,7 +59,7 @@ function expected(events: readonly Sent[], isBatched: boolean): number[][] {
   return runs.map(({ got, input }) => [...input, ...got])
 }
 
-async function collect(run: EventRunContext, input: unknown): Promise<number[]> {
+async function collect(run: RunContext, input: unknown): Promise<number[]> {
   const got = [input as Data | Data[]].flat().map(({ n }) => n)
   for (;;) {
     const { name, value } = await run.waitFor([...SIGNALS, 'end'], { step: `${got.length}` })

@@ -1,6 +1,6 @@
 /** Events that find their runs by a field of the starting event. */
 import { expect, it } from 'vitest'
-import type { EventRunContext } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import { sampleOf } from '../../support/sampled.ts'
 import { STORED, setUp } from '../workflows/sim-world.ts'
 import { checkMatches } from './match-streams.ts'
@@ -8,7 +8,7 @@ import { checkMatches } from './match-streams.ts'
 const on = { event: 'placed', key: 'order' }
 const cancelOn = { event: 'left', match: 'user' }
 const receives = { event: 'moved', match: 'user' }
-const wait = (run: EventRunContext) => run.sleep('wait', 86_400_000)
+const wait = (run: RunContext) => run.sleep('wait', 86_400_000)
 
 async function shop() {
   const world = await setUp()

@@ -1,6 +1,6 @@
 /** The events of a key keep their order when their queue is merged into that of another node. */
 import { expect, it, onTestFinished, vi } from 'vitest'
-import type { EventRunContext } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import { LaneLines } from '../../../src/jobs/server/events/lane-lines.ts'
 import type { MessageTransfer } from '../../../src/jobs/server/front/message-transfer.ts'
 import { createTestFabric } from '../../../src/testing.ts'
@@ -22,7 +22,7 @@ async function setUp(retries: number) {
   })
   onTestFinished(() => fabric.close())
   const got: unknown[] = []
-  async function work(run: EventRunContext): Promise<void> {
+  async function work(run: RunContext): Promise<void> {
     for (const step of ['first', 'second']) {
       const { value } = await run.waitFor(['paid', 'moved'], { step })
       await run.step(`note-${step}`, () => got.push(Object(value).name))

@@ -1,6 +1,6 @@
 /** Sends events through both nodes while their queues of one name are merged. */
 import { expect, onTestFinished } from 'vitest'
-import type { EventRunContext, Node, SentEvent, ServerMethods } from '../../../src/index.ts'
+import type { Node, RunContext, SentEvent } from '../../../src/index.ts'
 import { pause, simulated } from '../workflows/generated/worlds.ts'
 import { storedRuns } from './judge.ts'
 import { DAY } from './model.ts'
@@ -19,18 +19,18 @@ export async function checkMerge(seed: number): Promise<void> {
   const world = await simulated(seed, true)
   onTestFinished(() => world.close())
   const { env } = world
-  const nodes = [0, 1].map((index) => world.node(index) as Node & ServerMethods)
+  const nodes = [0, 1].map((index) => world.node(index) as Node)
   const copiesOf = (name: string) => nodes.flatMap((node) => node.queues?.get(name) ?? [])
   const sent: SentEvent[] = []
   const stepsEnd = Promise.withResolvers<void>()
 
   /** A running step makes the merge of its queue last. */
-  async function work(run: EventRunContext) {
+  async function work(run: RunContext) {
     await run.step('work', () => stepsEnd.promise)
     await run.sleep('wait', DAY)
   }
 
-  async function send(node: ServerMethods, key: number) {
+  async function send(node: Node, key: number) {
     const n = sent.length
     sent.push(await node.events.send('a', { key, n }, { id: `${n}` }))
   }
@@ -53,7 +53,7 @@ export async function checkMerge(seed: number): Promise<void> {
     env.timers.after(3_000, stepsEnd.resolve)
     expect(QUEUES.map((name) => copiesOf(name).length)).toEqual(QUEUES.map(() => 2))
     for (let pauseMs = 1; QUEUES.some((name) => copiesOf(name).length > 1); pauseMs *= 1.3) {
-      for (const key of nodes.keys()) await send(env.random.pick(nodes) as ServerMethods, key)
+      for (const key of nodes.keys()) await send(env.random.pick(nodes) as Node, key)
       await pause(env, Math.min(500, pauseMs))
     }
     for (const one of sent) await one.effects({ timeoutMs: 120_000 })

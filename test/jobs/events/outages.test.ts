@@ -1,7 +1,7 @@
 /** Events and triggers while nodes, workers and queues come and go. */
 
 import { expect, it, onTestFinished } from 'vitest'
-import type { EventRunContext, Node, ServerMethods } from '../../../src/index.ts'
+import type { Node, RunContext } from '../../../src/index.ts'
 import { reportEvents } from '../../../src/jobs/server/events/events-report.ts'
 import { queueSystem } from '../../../src/jobs/server/system.ts'
 import { pause, simulated } from '../workflows/generated/worlds.ts'
@@ -9,7 +9,7 @@ import { STORED, setUp } from '../workflows/sim-world.ts'
 import { storedRuns } from './judge.ts'
 import { DAY } from './model.ts'
 
-const sleep = (run: EventRunContext) => run.sleep('wait', DAY)
+const sleep = (run: RunContext) => run.sleep('wait', DAY)
 const keyed = (event: string) => ({ event, key: 'key' })
 
 /** Node 0 has the queue of events. */
@@ -110,7 +110,7 @@ it.each(['closed', 'other'])(
   async (name) => {
     const { effectsOf, fabric, node } = await setUpEvents()
     const got: unknown[] = []
-    async function work(run: EventRunContext) {
+    async function work(run: RunContext) {
       const said = await run.waitFor('said', { timeoutMs: 1 })
       await run.step('note', () => said && got.push(said))
       await run.sleep('linger', 5_000).finally(() => run.sleep('clean up', 1_000))
@@ -171,7 +171,7 @@ it('gives up the events of a deleted workflow after ten minutes', async () => {
 it('keeps the runs and batches of two nodes whose queues merge', async () => {
   const world = await simulated(1, true)
   onTestFinished(() => world.close())
-  const nodes = [0, 1].map((index) => world.node(index) as Node & ServerMethods)
+  const nodes = [0, 1].map((index) => world.node(index) as Node)
   const on = [keyed('a'), { ...keyed('b'), batch: { max: 9, maxMs: 200_000 } }]
   async function play() {
     let n = 0

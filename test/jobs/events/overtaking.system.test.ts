@@ -15,7 +15,7 @@ import { DAY } from './model.ts'
 type Create = () => Promise<mpreg.SettingsInput>
 
 const QUEUE = 'mpreg.events'
-const sleep = (run: mpreg.EventRunContext) => run.sleep('wait', DAY)
+const sleep = (run: mpreg.RunContext) => run.sleep('wait', DAY)
 
 function floodPromises(create: Create): void {
   it('accepts occasional events beside a flood over many keys, and lets them pass it', async () => {

@@ -1,13 +1,13 @@
 /** What events promise on every storage, with the sender and the worker on different nodes. */
 import { expect, it } from 'vitest'
-import type { EventOptions, EventRunContext, TriggerOptions } from '../../../src/index.ts'
+import type { EventOptions, RunContext, TriggerOptions } from '../../../src/index.ts'
 import { sender, suspended, uniqueName, worker } from '../workflows/flows.ts'
 
 const HOUR = 3_600_000
 
 async function define(
   options: TriggerOptions,
-  work = (_run: EventRunContext, input: unknown): unknown => input,
+  work = (_run: RunContext, input: unknown): unknown => input,
   name = uniqueName('triggered'),
 ) {
   const handle = worker.workflow(name, work, { onError() {}, ...options })
@@ -49,7 +49,7 @@ export function eventPromises(): void {
 function startPromises(): void {
   it('starts each of its workflows once, however often it is sent', async () => {
     const event = uniqueName('user.created')
-    const work = (run: EventRunContext, input: unknown) => [input, run.event, run.tags]
+    const work = (run: RunContext, input: unknown) => [input, run.event, run.tags]
     await Promise.all([define({ on: event }, work), define({ on: [event] }, work)])
     const options = { id: 'é 1', tags: { customer: event } }
     const all = await Promise.all([1, 2, 3].map(() => sender.events.send(event, 'Ada', options)))

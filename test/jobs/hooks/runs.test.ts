@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { describe, expect, it } from 'vitest'
-import { aroundWork, type WorkflowRun } from '../../../src/index.ts'
+import { aroundWork, type RunContext } from '../../../src/index.ts'
 import { WorkflowCode } from '../../../src/jobs/replay/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { setUp } from '../workflows/sim-world.ts'
@@ -32,7 +32,7 @@ describe('a hook around runs and steps', () => {
     expect(works).toMatchObject(Array(5).fill(shared))
   })
 
-  it.for<[string, string[], (run: WorkflowRun) => Promise<unknown>]>([
+  it.for<[string, string[], (run: RunContext) => Promise<unknown>]>([
     ['a step', ['step'], (run) => run.step('charge', failing(new Error('no')), { retries: 0 })],
     [
       'an inner step',
@@ -152,7 +152,7 @@ describe('a hook around runs and steps', () => {
 
   it('sees no error if a branch loses, or the run continues as new', async () => {
     const { fabric, lines, node, start } = await hookedWorld()
-    node.workflow('order', async (run: WorkflowRun, isSecond) => {
+    node.workflow('order', async (run: RunContext, isSecond) => {
       if (isSecond) return 'done'
       await run.race({
         slow: (branch) => branch.step('slow', untilAborted),
@@ -170,7 +170,7 @@ describe('a hook around runs and steps', () => {
 
   it('sees no error if a run moves to another worker', async () => {
     const { fabric, lines, node, start } = await hookedWorld()
-    const define = (run: WorkflowRun) => run.step('outer', () => run.sleep('inner', 600_000))
+    const define = (run: RunContext) => run.step('outer', () => run.sleep('inner', 600_000))
     const worker = node.workflow('order', define)
     await start('order')
     await fabric.advance(1_000)

@@ -7,7 +7,7 @@
  */
 import { expect } from 'vitest'
 import { createSeededRandom } from '../../../src/core/base/index.ts'
-import type { Job, OutputWriter, WorkflowRun } from '../../../src/index.ts'
+import type { Job, OutputWriter, RunContext } from '../../../src/index.ts'
 import { FaultyClient } from '../workflows/generated/faulty-client.ts'
 import { type OpenWorld, pause, type World } from '../workflows/generated/worlds.ts'
 
@@ -163,7 +163,7 @@ class Trial {
 
   async #startWorker(): Promise<void> {
     const client = this.#client()
-    const define = async (run: WorkflowRun, { stages, tags }: Program) => {
+    const define = async (run: RunContext, { stages, tags }: Program) => {
       const all = [...tags]
       for (const [at, { next, steps }] of stages.entries()) {
         const start = (one: Writing) =>

@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { format } from 'node:util'
 import { onTestFinished, vi } from 'vitest'
 import { connect } from '../../../src/client-node.ts'
-import type { ServerMethods } from '../../../src/index.ts'
 import { createNode, type Node } from '../../../src/index.ts'
 import { createPostgresServer } from '../../node/storage/postgres-server.ts'
 import { httpSink } from '../../observe/monitoring/http-sink.ts'
@@ -72,7 +71,7 @@ export async function startSite({ clientOptions, nodeOptions, settings, storage 
     },
     // Measurements, problems and alerts take a minute of the node's time.
     { env: createTimeLapse(10), logSink: (line) => nodeLog.push(line), ...nodeOptions },
-  )) as unknown as Node & ServerMethods
+  )) as unknown as Node
   onTestFinished(() => node.stop())
   await node.start()
 

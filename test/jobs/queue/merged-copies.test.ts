@@ -3,7 +3,7 @@
  * tests check, in virtual time, that its signals and its failure hook are neither lost nor doubled.
  */
 import { describe, expect, it, vi } from 'vitest'
-import { type Job, NonRetryableError, type WorkflowRun } from '../../../src/index.ts'
+import { type Job, NonRetryableError, type RunContext } from '../../../src/index.ts'
 import type { MessageTransfer } from '../../../src/jobs/server/front/message-transfer.ts'
 import { sampleOf } from '../../support/sampled.ts'
 import { divided, QUEUE, type World } from './divided-queues.ts'
@@ -228,7 +228,7 @@ describe.each(sampleOf([0, 1]))(
       const { fabric } = world
       const step = Promise.withResolvers<void>()
       for (const at of [0, 1]) {
-        const print = async (run: WorkflowRun) => {
+        const print = async (run: RunContext) => {
           try {
             await run.step('print', () => (at === 1 ? step.promise : null))
             return await run.waitFor('done')

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { connect, createNode, type Node, type WorkflowRun } from '../../../src/index.ts'
+import { connect, createNode, type Node, type RunContext } from '../../../src/index.ts'
 import { startSite } from '../../cluster/users/users-world.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { startCommand } from '../../support/run-mpreg.ts'
@@ -50,7 +50,7 @@ const mpreg = (words: string[], env: Record<string, string> = {}) =>
 
 async function openOrders(node: Node, ids: string[]): Promise<void> {
   const order = new Function('effect', `return ${ORDER}`)((value: unknown) => value)
-  await using worker = node.workflow('order', order as (run: WorkflowRun) => unknown)
+  await using worker = node.workflow('order', order as (run: RunContext) => unknown)
   await worker.ready
   for (const id of ids) await suspended(await node.workflows.start('order', { id }, { id }))
 }

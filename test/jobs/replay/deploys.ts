@@ -3,7 +3,7 @@
  * happens to the open runs there is the truth against which the check is held.
  */
 import { createSeededRandom, type Random } from '../../../src/core/base/index.ts'
-import type { Node, Step, WorkflowRun } from '../../../src/index.ts'
+import type { Node, RunContext, Step } from '../../../src/index.ts'
 import { checkDeploy, type DeployCheck, WorkflowCode } from '../../../src/jobs/replay/index.ts'
 import { createTestFabric, type TestFabric } from '../../../src/testing.ts'
 import { type Part, PartWriter, pick, SIGNALS, type Work } from '../workflows/generated/programs.ts'
@@ -120,7 +120,7 @@ class Deploy {
   }
 
   #define(node: Node, edit: Edit | undefined, isWorker: boolean) {
-    const define = (run: WorkflowRun, text: string) => {
+    const define = (run: RunContext, text: string) => {
       const { part } = JSON.parse(text) as Input
       const workFor: WorkFor = (name, source, given) => {
         const work = (step: Step) =>

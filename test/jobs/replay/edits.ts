@@ -1,6 +1,6 @@
 /** Changes to a generated program, as a deploy would bring them. */
 import type { Random } from '../../../src/core/base/index.ts'
-import type { WorkflowRun } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import { type Part, pick } from '../workflows/generated/programs.ts'
 
 /** These can never harm an open run. The others can, if a run is at the wrong place. */
@@ -57,12 +57,12 @@ const baseOf = (name: string) => name.replace(/(-\d+)+$/, '')
 
 /** Returns a run whose steps are those of the edited code. Without an edit, it is the old code. */
 export function edited(
-  run: WorkflowRun,
+  run: RunContext,
   edit: Edit | undefined,
   workFor: WorkFor,
   results: { total?: number }[] = [],
 ): unknown {
-  const within = (define: (run: unknown) => unknown) => (branch: WorkflowRun) =>
+  const within = (define: (run: unknown) => unknown) => (branch: RunContext) =>
     define(edited(branch, edit, workFor, results))
   const readsLater = (name: string, promise: Promise<unknown>) =>
     edit?.kind === 'read a new field later' && baseOf(name) === edit.other

@@ -3,11 +3,11 @@
  * still fail a deploy that brings such an error to a run that had passed that place.
  */
 import { expect, it } from 'vitest'
-import type { Node, WorkflowRun } from '../../../src/index.ts'
+import type { Node, RunContext } from '../../../src/index.ts'
 import { checkDeploy, WorkflowCode } from '../../../src/jobs/replay/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 
-type Code = (run: WorkflowRun, amount: number) => Promise<unknown>
+type Code = (run: RunContext, amount: number) => Promise<unknown>
 /** The input of a run, and then the signals that it gets and the milliseconds that pass. */
 type Story = [amount: number, ...events: (string | number)[]]
 
@@ -33,20 +33,20 @@ async function deploy(old: Code, next: Code, stories: Record<string, Story>) {
   return { ...check, state: (await fabric.settle(open.status())).state }
 }
 
-async function chargeAndShip(run: WorkflowRun) {
+async function chargeAndShip(run: RunContext) {
   await run.step('charge', () => 'charged')
   await run.waitFor('packed')
   return run.step('ship', () => 'shipped')
 }
 
 const limited =
-  (limit: number, beforeError?: (run: WorkflowRun) => Promise<unknown>): Code =>
+  (limit: number, beforeError?: (run: RunContext) => Promise<unknown>): Code =>
   async (run, amount) => {
     if ((await run.step('quote', () => amount)) <= limit) return chargeAndShip(run)
     await beforeError?.(run)
     throw new Error('over the limit')
   }
-const notify = (run: WorkflowRun) => run.step('notify', () => 'notified')
+const notify = (run: RunContext) => run.step('notify', () => 'notified')
 const locked =
   (code: Code): Code =>
   async (run, amount) => {
@@ -73,7 +73,7 @@ it.each<[string, Code, Code]>([
 it.each<Record<string, Story>>([{}, { failed: [1, 600_000] }])(
   'the check fails a shorter deadline that refuses an approved order, beside the runs %j',
   async (others) => {
-    const code = (isPatient: boolean) => async (run: WorkflowRun) => {
+    const code = (isPatient: boolean) => async (run: RunContext) => {
       const { name } = await run.race({
         approved: (run) => run.waitFor('approval'),
         async late(run) {
@@ -93,7 +93,7 @@ it.each<Record<string, Story>>([{}, { failed: [1, 600_000] }])(
 )
 
 it('the check passes the removal of a step before one whose result may be refused', async () => {
-  const code = (isAudited: boolean) => async (run: WorkflowRun) => {
+  const code = (isAudited: boolean) => async (run: RunContext) => {
     if (isAudited) await run.step('audit', () => 'audited')
     if (isAudited) await run.waitFor('review')
     if ((await run.step('screen', () => 'clean')) !== 'clean') throw new Error('refused')
@@ -105,8 +105,8 @@ it('the check passes the removal of a step before one whose result may be refuse
 })
 
 it("a shield's error that the code catches is not blamed for what a new step decides", async () => {
-  const code = (hasPolicy: boolean) => async (run: WorkflowRun) => {
-    const pay = async (run: WorkflowRun) => {
+  const code = (hasPolicy: boolean) => async (run: RunContext) => {
+    const pay = async (run: RunContext) => {
       if (!(await run.step('card', () => false))) throw new Error('declined')
     }
     await run.shield(pay).catch(async (error) => {

@@ -1,19 +1,19 @@
 /** A workflow for orders, with runs in several states, against which the tests hold new code. */
 import { onTestFinished } from 'vitest'
-import type { Node, WorkflowRun } from '../../../src/index.ts'
+import type { Node, RunContext } from '../../../src/index.ts'
 import { checkDeploy, WorkflowCode } from '../../../src/jobs/replay/index.ts'
 import { createTestFabric, exportRun, replay } from '../../../src/testing.ts'
 
-export type Code = (run: WorkflowRun, input: never) => unknown
+export type Code = (run: RunContext, input: never) => unknown
 
-export const quote = (run: WorkflowRun) =>
+export const quote = (run: RunContext) =>
   run.step('quote', (): Record<string, unknown> => ({ amount: 40, currency: 'EUR' }))
-export const hold = (run: WorkflowRun, name = 'hold') => run.step(name, () => 'held')
-export const release = (run: WorkflowRun) => run.step('release', () => 'released')
-export const ship = (run: WorkflowRun) => run.step('ship', () => 'shipped')
+export const hold = (run: RunContext, name = 'hold') => run.step(name, () => 'held')
+export const release = (run: RunContext) => run.step('release', () => 'released')
+export const ship = (run: RunContext) => run.step('ship', () => 'shipped')
 
 /** The part of an order that has a cleanup. */
-export async function holdAndShip(run: WorkflowRun, approve = () => run.waitFor('approval')) {
+export async function holdAndShip(run: RunContext, approve = () => run.waitFor('approval')) {
   try {
     await hold(run)
     await approve()
@@ -24,7 +24,7 @@ export async function holdAndShip(run: WorkflowRun, approve = () => run.waitFor(
   }
 }
 
-export const order = (run: WorkflowRun, _input?: never) => quote(run).then(() => holdAndShip(run))
+export const order = (run: RunContext, _input?: never) => quote(run).then(() => holdAndShip(run))
 
 /** Starts a run with the id `open`, and one for each of the given endings, under its name. */
 export async function ordersOn(code: Code, endings: ('completed' | 'cancelled')[] = []) {

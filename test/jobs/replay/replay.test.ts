@@ -1,7 +1,7 @@
 /** What a replay and the check before a deploy say about changes that people make. */
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { defineContract, type WorkflowRun } from '../../../src/index.ts'
+import { defineContract, type RunContext } from '../../../src/index.ts'
 import { createTestFabric, exportRun, replay } from '../../../src/testing.ts'
 import { type Code, hold, holdAndShip, order, ordersOn, quote, release, ship } from './orders.ts'
 
@@ -29,7 +29,7 @@ describe('a replay of the same code', () => {
     expect(await orders.replay(order, 'cancelled')).toMatchObject(cancelled)
   })
 
-  it.each<[string, (run: WorkflowRun, input: { note?: string }) => Promise<unknown>]>([
+  it.each<[string, (run: RunContext, input: { note?: string }) => Promise<unknown>]>([
     [
       'throws after a timeout',
       async (run, input) => {
@@ -159,7 +159,7 @@ describe('a change is found if the run', () => {
   })
 
   it('throws an error with which other runs have rightly failed', async () => {
-    const code = (field: string) => async (run: WorkflowRun) => {
+    const code = (field: string) => async (run: RunContext) => {
       const verdict: Record<string, boolean> = await run.step('review', () => ({
         approved: run.id === 'open',
       }))
@@ -177,7 +177,7 @@ describe('a change is found if the run', () => {
   })
 
   it('waits again for a signal that it has used', async () => {
-    const code = (step: string) => async (run: WorkflowRun) => {
+    const code = (step: string) => async (run: RunContext) => {
       await run.waitFor('approval', { step })
       await run.waitFor('payment')
     }
@@ -187,7 +187,7 @@ describe('a change is found if the run', () => {
   })
 
   it('waits for a renamed signal, after it has received that under its old name', async () => {
-    const code = (signal: string) => async (run: WorkflowRun) => {
+    const code = (signal: string) => async (run: RunContext) => {
       await run.waitFor(signal)
       await ship(run)
       await run.sleep('rest', 60_000)
@@ -294,7 +294,7 @@ describe('the check passes', () => {
   })
 
   it('a read that depends on a signal, if a completed run has shown that it works', async () => {
-    const code = async (run: WorkflowRun, input: { gift?: { text: string } }) => {
+    const code = async (run: RunContext, input: { gift?: { text: string } }) => {
       const { isGift } = (await run.waitFor('approval')) as { isGift?: true }
       return isGift ? (input.gift as { text: string }).text : 'no gift'
     }
@@ -302,7 +302,7 @@ describe('the check passes', () => {
   })
 
   it('the removal of patched, once the runs on its old path have ended', async () => {
-    const withPath = (isNew: (run: WorkflowRun) => boolean) => async (run: WorkflowRun) => {
+    const withPath = (isNew: (run: RunContext) => boolean) => async (run: RunContext) => {
       await (isNew(run) ? hold(run, 'reserve') : hold(run))
       await run.waitFor('approval')
     }

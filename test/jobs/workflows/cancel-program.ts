@@ -1,7 +1,7 @@
 /** The replica that cancels.long.test.ts runs. It reports what its steps do as lines of JSON. */
 import { flushCompileCache } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createNode, type Step, type WorkflowRun } from '../../../src/index.ts'
+import { createNode, type RunContext, type Step } from '../../../src/index.ts'
 import { print } from './print-line.ts'
 
 export interface CancelEvent {
@@ -17,7 +17,7 @@ const report = (what: CancelEvent['what'], run: string) =>
   print(JSON.stringify({ what, run, pid: process.pid, ms: Date.now() }))
 
 /** Works in steps until it is cancelled. */
-async function work(run: WorkflowRun): Promise<never> {
+async function work(run: RunContext): Promise<never> {
   async function step({ signal }: Step): Promise<void> {
     report('began', run.id)
     const ending = await sleep(STEP_MS, 'ended' as const, { signal }).catch(
@@ -31,7 +31,7 @@ async function work(run: WorkflowRun): Promise<never> {
   }
 }
 
-async function cleanUp(run: WorkflowRun): Promise<void> {
+async function cleanUp(run: RunContext): Promise<void> {
   await run.step('release', () => sleep(100))
   await run.step('notify', () => report('cleaned', run.id))
 }

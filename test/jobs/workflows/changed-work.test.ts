@@ -1,13 +1,13 @@
 /** Tests the changes that show in the work of a step, and not in the names of the steps. */
 import { describe, expect, it } from 'vitest'
-import type { WorkflowRun } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import { sampleOf } from '../../support/sampled.ts'
 import { deployment, type Version } from './deployment.ts'
 
 type Release = 'old' | 'patched' | 'cleaned'
-type Charge = (run: WorkflowRun, release: Release, did: (side: string) => void) => Promise<unknown>
+type Charge = (run: RunContext, release: Release, did: (side: string) => void) => Promise<unknown>
 
-const isNew = (run: WorkflowRun, release: Release) =>
+const isNew = (run: RunContext, release: Release) =>
   release === 'patched' ? run.patched('provider') : release === 'cleaned'
 
 const CHARGES: Record<string, Charge> = {

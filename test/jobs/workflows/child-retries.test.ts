@@ -1,6 +1,6 @@
 /** Tests what the retry of a run does with a child that has failed. */
 import { describe, expect, it, vi } from 'vitest'
-import type { WorkflowRun } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import { JobNotYetRetryableError } from '../../../src/jobs/server/front/jobs/job-errors.ts'
 import { setUp } from './sim-world.ts'
 
@@ -17,7 +17,7 @@ interface Family {
 async function failedParent({ id, keepJobsSeconds, refunds, user }: Family) {
   const { fabric, node, start } = await setUp()
   const ran: string[] = []
-  const order = async (run: WorkflowRun) => {
+  const order = async (run: RunContext) => {
     await run.step('charge', () => ran.push('charge'))
     try {
       await run.step('ship', () => {
@@ -66,7 +66,7 @@ describe('the retry of a parent', () => {
     await fabric.settle(other.declareQueue('workflow.order'))
     await fabric.advance(5_000)
     const ran: string[] = []
-    async function order(run: WorkflowRun) {
+    async function order(run: RunContext) {
       await run.step('charge', () => ran.push('charge'))
       await run.step('ship', () => {
         if (ran.push('ship') === 2) throw new Error('no van')
@@ -104,7 +104,7 @@ describe('the retry of a parent', () => {
     // A child that has cleaned up is not retried, so this one ends at once.
     const queue = { unwindCancelledJobs: false }
     await fabric.settle(node.workflow('order', (run) => run.waitFor('never'), { queue }).ready)
-    const parent = (run: WorkflowRun) =>
+    const parent = (run: RunContext) =>
       Promise.all([run.child('order', 'order', null), run.step('fail', () => failsOnCue())])
     let cue = Promise.withResolvers<never>()
     const failsOnCue = () => cue.promise

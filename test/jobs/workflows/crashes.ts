@@ -3,14 +3,14 @@
  * and 2 have workers.
  */
 import { describe, expect, it } from 'vitest'
-import type { WorkflowRun } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import { createTestFabric, type TestFabric } from '../../../src/testing.ts'
 
 const RESULT = ['booked', 3, 'page', 'approved', 'refunded']
 const STEPS = ['book', 'left', 'right', 'ship', 'refund']
 const VISIBILITY_SECONDS = 3
 
-async function order(run: WorkflowRun, note: (step: string, attempt: number) => void) {
+async function order(run: RunContext, note: (step: string, attempt: number) => void) {
   const step = <T>(name: string, work: (attempt: number) => T) =>
     run.step(
       name,

@@ -1,14 +1,14 @@
 /** Deploys versions of one workflow in a simulated fabric. */
 import type {
+  RunContext,
   SettingsInput,
   WorkflowOptions,
-  WorkflowRun,
   WorkflowWorker,
 } from '../../../src/index.ts'
 import { setUp } from './sim-world.ts'
 
 export type Effect = (name: string) => Promise<unknown>
-export type Version = (run: WorkflowRun, effect: Effect, input: unknown) => unknown
+export type Version = (run: RunContext, effect: Effect, input: unknown) => unknown
 
 /** Node 0 has the queue, and the workers run on node 1. A step in `hanging` hangs once. */
 export async function deployment(options: WorkflowOptions = {}, settings: SettingsInput = {}) {
@@ -19,7 +19,7 @@ export async function deployment(options: WorkflowOptions = {}, settings: Settin
   const hanging = new Set<string>()
   let workers: WorkflowWorker[] = []
   async function add(version: Version) {
-    const define = (run: WorkflowRun, input: unknown) => {
+    const define = (run: RunContext, input: unknown) => {
       const work = (name: string) =>
         effects.push(name) && hanging.delete(name) && new Promise(() => {})
       return version(run, (name) => run.step(name, () => work(name)), input)

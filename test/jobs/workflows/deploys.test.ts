@@ -2,7 +2,7 @@
 import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import { connect } from '../../../src/client-node.ts'
-import { type Contract, createNode, defineContract, type WorkflowRun } from '../../../src/index.ts'
+import { type Contract, createNode, defineContract, type RunContext } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { suspended } from './flows.ts'
 import { setUp } from './sim-world.ts'
@@ -11,7 +11,7 @@ describe('patched', () => {
   it('is false only for a run that had passed its place', async () => {
     const { fabric, node, start } = await setUp()
     const ran: string[] = []
-    const refund = (isNew: boolean) => async (run: WorkflowRun, who: string) => {
+    const refund = (isNew: boolean) => async (run: RunContext, who: string) => {
       const added = (name: string) =>
         isNew && run.patched(name) && run.step(name, () => ran.push(`${name} ${who}`))
       await added('moderate')
@@ -36,9 +36,9 @@ describe('patched', () => {
 })
 
 describe('steps that a deploy has inserted', () => {
-  async function deployed(insert: (run: WorkflowRun) => Promise<unknown>) {
+  async function deployed(insert: (run: RunContext) => Promise<unknown>) {
     const world = await setUp()
-    const pay = (isNew: boolean) => async (run: WorkflowRun) => {
+    const pay = (isNew: boolean) => async (run: RunContext) => {
       if (isNew) await insert(run)
       const isPatched = isNew && run.patched('provider')
       await run.step(isPatched ? 'charge anew' : 'charge', () => {})
@@ -136,7 +136,7 @@ describe('a contract that changes while a run waits', () => {
     onTestFinished(() => node.stop())
     await node.start()
     const inputs: unknown[] = []
-    const refund = async (run: WorkflowRun, given: unknown) => {
+    const refund = async (run: RunContext, given: unknown) => {
       await run.waitFor('ok')
       inputs.push(given)
       await run.waitFor('end')

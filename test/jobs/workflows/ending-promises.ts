@@ -5,16 +5,16 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
 import {
   InvalidOptionError,
-  type WorkflowHandle,
+  type RunContext,
+  type RunHandle,
   WorkflowNotFoundError,
-  type WorkflowRun,
 } from '../../../src/index.ts'
 import { JOB_PLACE_MAX } from '../../../src/jobs/wire/index.ts'
 import { define, fail, sender, suspended, uniqueName, worker } from './flows.ts'
 
 const until = (holds: () => unknown) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 })
 
-type Look = (run: WorkflowRun, step: string) => Promise<unknown>
+type Look = (run: RunContext, step: string) => Promise<unknown>
 
 const LOOKS: Record<string, Look> = {
   'a wait without time': (run, step) => run.waitFor('event', { step, timeoutMs: 0 }),
@@ -25,7 +25,7 @@ const LOOKS: Record<string, Look> = {
     (await run.waitFor(['event', 'other'], { step, timeoutMs: 0 }))?.value,
 }
 
-async function drain(run: WorkflowRun, look: Look) {
+async function drain(run: RunContext, look: Look) {
   const events = [await run.waitFor('event')]
   for (;;) {
     const event = await look(run, `event-${events.length}`)
@@ -37,13 +37,13 @@ async function drain(run: WorkflowRun, look: Look) {
 const isClosing = (answer: unknown) => (answer as { outcome: string }).outcome === 'closed'
 
 /** Completes after `go`, unless an `event` makes it wait for `end`. */
-export async function reopening(run: WorkflowRun) {
+export async function reopening(run: RunContext) {
   await run.waitFor('go')
   return (await run.waitFor('event', { timeoutMs: 0 })) && run.waitFor('end')
 }
 
 /** Makes a run of {@link reopening} close with an unread event, and then calls `send`. */
-export async function signalWhileClosed<T>(run: WorkflowHandle, send: () => Promise<T>) {
+export async function signalWhileClosed<T>(run: RunHandle, send: () => Promise<T>) {
   const answer = Promise.withResolvers<T>()
   const ask = worker.callWith.bind(worker)
   const spy = vi.spyOn(worker, 'callWith').mockImplementation(async (...call) => {
@@ -65,7 +65,7 @@ export function endingPromises(): void {
   it.each(Object.keys(LOOKS))('reach a run that has just found none with %s', async (kind) => {
     const lastAnswers = new Map<string, Promise<boolean>>()
     const name = uniqueName('digest')
-    const digest = async (run: WorkflowRun) => {
+    const digest = async (run: RunContext) => {
       const events = await drain(run, LOOKS[kind] as Look)
       // This stands for a sender whose signal comes at the worst moment.
       if (!lastAnswers.has(run.id))

@@ -4,7 +4,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import type { StepFailedError, WorkflowRun } from '../../../src/index.ts'
+import type { RunContext, StepFailedError } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { startNode } from '../../support/nodes.ts'
 import { STORED, setUp } from './sim-world.ts'
@@ -52,14 +52,14 @@ describe('a job that its queue refuses', () => {
     [
       'a missing workflow',
       30_000,
-      (run: WorkflowRun) => run.child('j', 'nowhere', 1),
+      (run: RunContext) => run.child('j', 'nowhere', 1),
       'does not exist',
     ],
-    ['a key', 100, (run: WorkflowRun) => run.job('j', 'plain', 1, { fairKey: 'a' }), 'fair_share'],
+    ['a key', 100, (run: RunContext) => run.job('j', 'plain', 1, { fairKey: 'a' }), 'fair_share'],
     [
       'an option',
       100,
-      (run: WorkflowRun) => run.job('j', 'plain', 1, { priority: 0.5 }),
+      (run: RunContext) => run.job('j', 'plain', 1, { priority: 0.5 }),
       'priority',
     ],
   ])('fails its step for %s, which the function can catch', async (_, limitMs, submit, text) => {
@@ -250,7 +250,7 @@ describe('a step that fails', () => {
 })
 
 describe('a rejection that nobody handles', () => {
-  const broken = async (run: WorkflowRun) => {
+  const broken = async (run: RunContext) => {
     await run.step('read', () => 1)
     throw new TypeError('not a picture')
   }
@@ -351,7 +351,7 @@ describe('the function', () => {
 
   it('gets the signals that came before a deadline first, however late a worker looks', async () => {
     const { fabric, node, start } = await setUp()
-    const poll = async (run: WorkflowRun) => {
+    const poll = async (run: RunContext) => {
       const deadline = run.sleep('deadline', 10_000)
       const answers: unknown[] = []
       for (let answer: unknown = 0; answer !== undefined; answers.push(answer))
@@ -375,7 +375,7 @@ describe('the function', () => {
 })
 
 describe('a wait that has lost a plain Promise.race', () => {
-  type Wait = (run: WorkflowRun, name: string, step: string) => Promise<unknown>
+  type Wait = (run: RunContext, name: string, step: string) => Promise<unknown>
   const forms: [string, Wait][] = [
     ['directly', (run, name, step) => run.waitFor(name, { step })],
     ['through then', (run, name, step) => run.waitFor(name, { step }).then((value) => value)],

@@ -1,6 +1,6 @@
 /** Tests that an error keeps what a program decides by, on each way that it can take. */
 import { describe, expect, it } from 'vitest'
-import { type Node, RpcError, type WorkflowRun } from '../../../src/index.ts'
+import { type Node, RpcError, type RunContext } from '../../../src/index.ts'
 import { define, sender, uniqueName, worker } from './flows.ts'
 
 const ONCE = { steps: { retries: 0 } }
@@ -40,7 +40,7 @@ export function errorPromises(nodes: () => readonly [Node, Node]): void {
         const inner = child
         child = (await define((run) => run.child('pay', inner, null), ONCE)).name
       }
-      const ways = (run: WorkflowRun) => [
+      const ways = (run: RunContext) => [
         run.step('step', decline),
         run.job('job', queue, null),
         run.child('child', child, null),

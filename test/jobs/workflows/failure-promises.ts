@@ -1,6 +1,6 @@
 /** Tests what follows from the failure of a step or a run, for every kind of queue storage. */
 import { expect, it } from 'vitest'
-import type { RestoredError, WorkflowRun } from '../../../src/index.ts'
+import type { RestoredError, RunContext } from '../../../src/index.ts'
 import { define, fail, sender, uniqueName, worker } from './flows.ts'
 
 const duplicate = () => Promise.reject(Object.assign(new Error('duplicate'), { code: 11000 }))
@@ -55,7 +55,7 @@ export function failurePromises(): void {
     const queue = uniqueName('provider')
     await worker.declareQueue(queue, { maxRetries: 1 })
     worker.consume(queue, provider, { retryDelaySeconds: 0, onError() {} })
-    const { start } = await define((run: WorkflowRun) =>
+    const { start } = await define((run: RunContext) =>
       Promise.all(
         [
           run.step('step', provider, { retries: 1, retryDelayMs: 0 }),

@@ -1,6 +1,6 @@
 /** What forks guarantee, for every kind of queue storage. */
 import { expect, it } from 'vitest'
-import type { RunContext, WorkflowRun } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import { define, fail, sender, suspended } from './flows.ts'
 
 const ONCE = { steps: { retries: 0 } }
@@ -163,7 +163,7 @@ export function forkPromises(): void {
       try {
         return await run.waitFor('paid')
       } finally {
-        if (run.isCancelled) await run.shield((run: WorkflowRun) => run.step('undo', () => {}))
+        if (run.isCancelled) await run.shield((run: RunContext) => run.step('undo', () => {}))
       }
     })
     const run = await start()

@@ -1,6 +1,6 @@
 /** Tests that a run which halts always ends, and that a step works inside another one. */
 import { describe, expect, it } from 'vitest'
-import type { Step, WorkflowRun } from '../../../src/index.ts'
+import type { RunContext, Step } from '../../../src/index.ts'
 import { setUp } from './sim-world.ts'
 
 const QUIET = { onError() {} }
@@ -11,7 +11,7 @@ describe('a run that halts', () => {
     const { fabric, node, pause, start } = await setUp()
     const signals: AbortSignal[] = []
     const deaf = ({ signal }: Step) => signals.push(signal) && forever()
-    const define = (run: WorkflowRun) =>
+    const define = (run: RunContext) =>
       Promise.all([
         run.step('deaf', deaf),
         run.step('quick', () => pause(1_000)),
@@ -38,7 +38,7 @@ describe('a run that halts', () => {
   it('begins no cleanup if its first delivery finds it cancelled, as the node may end it', async () => {
     const { fabric, node, start } = await setUp()
     const log: string[] = []
-    const define = (run: WorkflowRun) =>
+    const define = (run: RunContext) =>
       run
         .step('work', () => log.push('work'))
         .finally(() => run.step('undo', () => log.push('undo')))
@@ -65,7 +65,7 @@ describe('a run that halts', () => {
 
   it.each([
     ['its function', forever],
-    ['a shield', (run: WorkflowRun) => run.shield((_) => forever())],
+    ['a shield', (run: RunContext) => run.shield((_) => forever())],
   ])('is cancelled although %s awaits something that never comes', async (_, define) => {
     const { fabric, node, start, warnings } = await setUp()
     node.workflow('order', define)
@@ -82,7 +82,7 @@ describe('a run that halts', () => {
     const { fabric, node, pause, start } = await setUp()
     await fabric.advance(60_000)
     const cleaned: string[] = []
-    const clean = (run: WorkflowRun) =>
+    const clean = (run: RunContext) =>
       pause(20_000).then(() => run.step('clean', () => cleaned.push('clean')))
     node.workflow('order', (run) => run.waitFor('never').finally(() => clean(run)), {})
     const run = await start('order')
@@ -116,7 +116,7 @@ describe('a step inside a step', () => {
     expect(attempts.toSorted()).toEqual(['inner 1', 'inner 2', 'outer 1', 'outer 2'])
   })
 
-  const inners: Record<string, (run: WorkflowRun, effect: () => number) => Promise<unknown>> = {
+  const inners: Record<string, (run: RunContext, effect: () => number) => Promise<unknown>> = {
     step: (run, effect) => run.step('inner', effect),
     'step two levels down': (run, effect) => run.step('middle', () => run.step('inner', effect)),
     uuid: (run) => run.uuid('inner'),
@@ -138,7 +138,7 @@ describe('a step inside a step', () => {
         const outcomes: unknown[] = []
         await fabric.settle(node.declareQueue('pages'))
         node.consume('pages', () => ++effects)
-        async function outer(run: WorkflowRun) {
+        async function outer(run: RunContext) {
           if (outcomes.push(await inner(run, () => ++effects)) > 1) return
           await (when === 'after a crash' ? forever() : Promise.reject(new Error('overloaded')))
         }
@@ -176,7 +176,7 @@ describe('a step inside a step', () => {
     const { fabric, node, pause, start } = await setUp()
     const events: string[] = []
     const stubborn = () => pause(2_000).then(() => events.push('inner'))
-    const first = (run: WorkflowRun) =>
+    const first = (run: RunContext) =>
       run.race({
         quick: (own) => own.step('quick', () => pause(500)),
         nested: (own) => own.step('outer', () => own.step('inner', stubborn)),
@@ -197,7 +197,7 @@ describe('a step inside a step', () => {
 
   it.each(['inner', 'outer', ''])('fails the run at once if it is misnamed %j', async (name) => {
     const { fabric, node, start } = await setUp()
-    const outer = (run: WorkflowRun) => run.now('inner').then(() => run.now(name))
+    const outer = (run: RunContext) => run.now('inner').then(() => run.now(name))
     node.workflow('a', (run) => run.step('outer', () => outer(run)), QUIET)
     await expect(fabric.settle((await start('a')).result(), 100)).rejects.toThrow(
       /two steps named|needs a name/,
@@ -207,7 +207,7 @@ describe('a step inside a step', () => {
   it.each([false, true])('ends with a cancellation (force: %s)', async (force) => {
     const { fabric, node, start } = await setUp()
     const seen: string[] = []
-    async function outer(run: WorkflowRun) {
+    async function outer(run: RunContext) {
       await run.waitFor('never').catch(() => seen.push('wait rejected'))
       await run.step('next', () => seen.push('next ran')).catch(() => seen.push('next rejected'))
     }
@@ -236,7 +236,7 @@ describe('a step inside a step', () => {
   ])('a worker that stops %s', async (_, waits, expected) => {
     const { fabric, node, pause, start } = await setUp()
     let attempts = 0
-    async function outer(run: WorkflowRun) {
+    async function outer(run: RunContext) {
       attempts++
       await run.step('first', () => pause(1_000))
       await (waits ? run.sleep('second', 60_000) : run.step('second', () => pause(1_000)))

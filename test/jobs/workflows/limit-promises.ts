@@ -1,6 +1,6 @@
 /** What the limits of steps promise on every kind of storage, with workers that are clients. */
 import { describe, expect, it } from 'vitest'
-import type { WorkflowRun } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import { define, sender, suspended, uniqueName } from './flows.ts'
 
 export function limitPromises(): void {
@@ -16,7 +16,7 @@ export function limitPromises(): void {
         running--
         return beside
       }
-      const definition = (run: WorkflowRun) => run.step('ask', ask, { limit })
+      const definition = (run: RunContext) => run.step('ask', ask, { limit })
       const names = [(await define(definition)).name, uniqueName('flow')]
       sender.workflow(names[1] as string, definition)
       const runs = await Promise.all(

@@ -1,7 +1,7 @@
 /** Tests when the work of a step begins, beside the function and beside other work. */
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { defineContract, type WorkflowRun } from '../../../src/index.ts'
+import { defineContract, type RunContext } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { STORED, setUp } from './sim-world.ts'
 
@@ -11,15 +11,15 @@ const fail = () => Promise.reject(new Error('broken'))
 describe('the first attempt of a step', () => {
   const before = {
     nothing: async () => {},
-    step: (run: WorkflowRun) => run.step('first', () => 1),
-    'short sleep': (run: WorkflowRun) => run.sleep('first', 10),
-    'other work': (_: WorkflowRun, pause: (ms: number) => unknown) => pause(5),
-    suspension: (run: WorkflowRun) => run.sleep('first', 5_000),
+    step: (run: RunContext) => run.step('first', () => 1),
+    'short sleep': (run: RunContext) => run.sleep('first', 10),
+    'other work': (_: RunContext, pause: (ms: number) => unknown) => pause(5),
+    suspension: (run: RunContext) => run.sleep('first', 5_000),
   }
 
   it.each(Object.keys(before))('sees the variables of its call, after %s', async (name) => {
     const { fabric, node, pause, start } = await setUp(STORED, 1)
-    const define = async (run: WorkflowRun) => {
+    const define = async (run: RunContext) => {
       await before[name as keyof typeof before](run, pause)
       const sent: Promise<number[]>[] = []
       let batch: number[] = []
@@ -53,7 +53,7 @@ describe('a step of a race', () => {
 })
 
 describe('a cleanup', () => {
-  async function cancelled(define: (run: WorkflowRun, work: (name: string) => unknown) => unknown) {
+  async function cancelled(define: (run: RunContext, work: (name: string) => unknown) => unknown) {
     const { fabric, node, pause, start } = await setUp()
     const events: string[] = []
     const work = (name: string) => pause(name === 'slow' ? 2_500 : 0).then(() => events.push(name))
@@ -147,7 +147,7 @@ describe('a cleanup', () => {
     expect(events).toEqual(['charged', 'refunded'])
   })
 
-  const leavesWait = async (run: WorkflowRun) => {
+  const leavesWait = async (run: RunContext) => {
     try {
       await run.waitFor('go')
     } finally {
@@ -173,7 +173,7 @@ describe('a cleanup', () => {
   it('goes on after a retry, even if another cleanup has gone on since it failed', async () => {
     const { fabric, node, start } = await setUp()
     let isBroken = true
-    const define = async (run: WorkflowRun) => {
+    const define = async (run: RunContext) => {
       await run.waitFor('go').catch(() => {})
       const other = run.sleep('pause', 500).then(() => run.step('notify', () => {}))
       await run.step('release', () => isBroken && fail(), { retries: 0 }).finally(() => other)
@@ -189,7 +189,7 @@ describe('a cleanup', () => {
 
   it('frees its worker after a forced cancellation, even if its step is stuck', async () => {
     const { fabric, node, start } = await setUp()
-    const define = (run: WorkflowRun, isStuck: boolean) =>
+    const define = (run: RunContext, isStuck: boolean) =>
       isStuck
         ? run.waitFor('go').finally(() => run.step('release', () => new Promise(() => {})))
         : 'done'
@@ -204,7 +204,7 @@ describe('a cleanup', () => {
 })
 
 describe('a cancellation', () => {
-  it.each<[string, (run: WorkflowRun) => unknown]>([
+  it.each<[string, (run: RunContext) => unknown]>([
     ['Promise.any', (run) => Promise.any([run.waitFor('a'), run.waitFor('b')])],
     ['a detached job without room', (run) => run.job('mail', 'full', 2, { detached: true })],
   ])('ends a run that waits for %s', async (_, define) => {
@@ -222,7 +222,7 @@ describe('a cancellation', () => {
 describe('a branch that awaits a step of the run', () => {
   it('does not keep a run that has failed', async () => {
     const { fabric, node, start } = await setUp()
-    const define = (run: WorkflowRun) => {
+    const define = (run: RunContext) => {
       const outer = run.waitFor('go')
       return Promise.all([run.shield((_) => outer), run.step('fail', fail, { retries: 0 })])
     }

@@ -1,6 +1,6 @@
 /** Tests what happens during the pause of a limit, and at its end. */
 import { describe, expect, it } from 'vitest'
-import type { Step, StepLimit, StepOptions, WorkflowRun } from '../../../src/index.ts'
+import type { RunContext, Step, StepLimit, StepOptions } from '../../../src/index.ts'
 import { setUp } from './sim-world.ts'
 
 const refusal = (ms: number) => ({ status: 503, headers: { 'retry-after-ms': `${ms}` } })
@@ -61,7 +61,7 @@ describe('the cleanup of a cancelled run', () => {
       await pause(100)
       seen.running--
     }
-    const define = (run: WorkflowRun) =>
+    const define = (run: RunContext) =>
       run.step('ask', ask).finally(() => run.shield((run) => run.step('release', release, own)))
     node.workflow('a', define, { concurrency: 200, steps: { limit } })
     await start('a')

@@ -1,6 +1,6 @@
 /** What a run promises to a worker that uses the wire functions, on every kind of storage. */
 import { expect, it } from 'vitest'
-import type { WorkflowRun } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import type { JobHistoryPage, StepRecord } from '../../../src/jobs/wire/index.ts'
 import { define, sender } from './flows.ts'
 
@@ -33,7 +33,7 @@ export function plainConsumerPromises(): void {
   it('keep the old path after a redrive, because they may have been inside a step', async () => {
     const { flow, redrive, run } = await receivedRun()
     await redrive()
-    const charge = (run: WorkflowRun) => {
+    const charge = (run: RunContext) => {
       const name = run.patched('provider') ? 'charge-new' : 'charge-old'
       return run.step(name, () => name)
     }

@@ -5,10 +5,10 @@ import {
   JobCancelledError,
   JobNotFoundError,
   type Node,
+  type RunContext,
+  type RunHandle,
   StepFailedError,
-  type WorkflowHandle,
   WorkflowNotFoundError,
-  type WorkflowRun,
 } from '../../../src/index.ts'
 import { eventPromises } from '../events/promises.ts'
 import { checkpointPromises } from './checkpoint-promises.ts'
@@ -223,7 +223,7 @@ function waitPromises(): void {
       },
       { concurrency: 1, queue: { maxSize: 2, maxRetries: 0 } },
     )
-    const runs: WorkflowHandle[] = []
+    const runs: RunHandle[] = []
     for (let i = 0; i < 5; i++) {
       // Other nodes know the backlog in PostgreSQL only as of their last poll.
       const run = await worker.workflows.start(name, null)
@@ -450,7 +450,7 @@ function retryPromises(): void {
 function deployPromises(): void {
   it('hand a run over between two steps, and let new code add and reorder steps', async () => {
     const ran: string[] = []
-    const step = (run: WorkflowRun, name: string) => run.step(name, () => ran.push(name) && name)
+    const step = (run: RunContext, name: string) => run.step(name, () => ran.push(name) && name)
     const [begun, stopping] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const old = await define(
       async (run) => {
@@ -480,22 +480,22 @@ function deployPromises(): void {
   it.each([
     [
       'a duplicate name',
-      (run: WorkflowRun) => run.step('first', () => 2),
+      (run: RunContext) => run.step('first', () => 2),
       "two steps named 'first'",
     ],
     [
       'a large result',
-      (run: WorkflowRun) => run.step('big', () => 'x'.repeat(250_000)),
+      (run: RunContext) => run.step('big', () => 'x'.repeat(250_000)),
       "step 'big' has 250002 characters",
     ],
     [
       'a result that is not data',
-      (run: WorkflowRun) => run.step('odd', () => () => 1),
+      (run: RunContext) => run.step('odd', () => () => 1),
       "step 'odd' cannot be stored",
     ],
   ])('fail a run for %s, and continue it on corrected code', async (_, mistake, text) => {
     let ran = 0
-    const first = (run: WorkflowRun) => run.step('first', () => ++ran)
+    const first = (run: RunContext) => run.step('first', () => ++ran)
     const old = await define(async (run) => [
       await first(run),
       await mistake(run).catch(() => 'caught'),

@@ -1,6 +1,6 @@
 /** Tests what `startOrSignal` does about the run that has its id. */
 import { describe, expect, it, vi } from 'vitest'
-import type { WorkflowRun } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import type { Queue } from '../../support/queues.ts'
 import { fail } from './flows.ts'
 import { setUp } from './sim-world.ts'
@@ -15,7 +15,7 @@ describe('startOrSignal', () => {
     ],
   ])('warns when it replaces a run that %s', async (_, isCancelled, warning) => {
     const { fabric, node, warnings } = await setUp()
-    const fails = (run: WorkflowRun) => run.waitFor('go').finally(() => fail('broken'))
+    const fails = (run: RunContext) => run.waitFor('go').finally(() => fail('broken'))
     node.workflow('order', fails, { queue: { keepFailedRuns: false }, onError() {} })
     const send = () =>
       fabric.settle(node.workflows.startOrSignal('order', null, { id: 'a', signal: 'x', value: 1 }))

@@ -1,12 +1,12 @@
 /** The schedule of a workflow gives its runs the options of `start`. */
 import { expect, it, onTestFinished } from 'vitest'
-import type { WorkflowOptions, WorkflowRun, WorkflowScheduleOptions } from '../../../src/index.ts'
+import type { RunContext, WorkflowOptions, WorkflowScheduleOptions } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 
 const EVERY_SECOND = { cron: '* * * * * *' }
 
 async function startSync(
-  define: (run: WorkflowRun) => unknown,
+  define: (run: RunContext) => unknown,
   options: WorkflowOptions = {},
   seed = 1,
 ) {
@@ -25,7 +25,7 @@ async function startSync(
 it('gives the runs of two installations different idempotency keys', async () => {
   const keys = new Set<string>()
   for (const seed of [1, 2]) {
-    const define = (run: WorkflowRun) =>
+    const define = (run: RunContext) =>
       run.step('pay', (step) => void keys.add(step.idempotencyKey))
     const { fabric, schedule } = await startSync(define, {}, seed)
     await schedule({ cron: '* * * * *' })

@@ -1,7 +1,7 @@
 /** Tests workflows in virtual time: long waits, long runs, contracts, merges and diagnosis. */
 import { describe, expect, expectTypeOf, it, vi } from 'vitest'
 import { z } from 'zod'
-import { defineContract, type WorkflowHandle, type WorkflowRun } from '../../../src/index.ts'
+import { defineContract, type RunContext, type RunHandle } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { STORED, setUp } from './sim-world.ts'
 import { problemsAfterFault } from './step-problems.ts'
@@ -145,7 +145,7 @@ describe('a merge of two queues of a workflow', () => {
       await fabric.advance(1_000)
     }
     const worker = define(1)
-    const runs: WorkflowHandle[] = []
+    const runs: RunHandle[] = []
     for (const kind of ['sleeps', 'waits', 'cancelled', 'queued'])
       runs.push(await start('order', kind, 1))
     for (const run of runs.slice(0, 3)) await fabric.settle(run.signal('early', 1))
@@ -194,7 +194,7 @@ describe('a signal after the last timeout', () => {
     ['loses after that', 1_500, 'expired'],
   ])('%s, if the run has had one before', async (_, lateMs, result) => {
     const { fabric, node, start } = await setUp()
-    const approve = async (run: WorkflowRun) => {
+    const approve = async (run: RunContext) => {
       await run.waitFor('approval')
       return (await run.waitFor('approval', { step: 'second', timeoutMs: 10_000 })) ?? 'expired'
     }
@@ -262,8 +262,7 @@ describe('a run that has closed for signals', () => {
 describe('a run that ends with a signal that it has not used', () => {
   it('is named in a warning when the next run of startOrSignal has no room for it', async () => {
     const { fabric, node, warnings } = await setUp(STORED)
-    const fails = (run: WorkflowRun) =>
-      run.waitFor('go').then(() => Promise.reject(new Error('no')))
+    const fails = (run: RunContext) => run.waitFor('go').then(() => Promise.reject(new Error('no')))
     node.workflow('digest', fails, { queue: { keepFailedRuns: false }, onError() {} })
     const send = (signal: string, value = '') =>
       fabric.settle(node.workflows.startOrSignal('digest', null, { id: 'ada', signal, value }))
@@ -297,14 +296,14 @@ describe('a run that ends with a signal that it has not used', () => {
 
 describe('a merge that waits for a running step', () => {
   /** The younger queue is on node 1, and one of its runs is in a step until `endStep` is called. */
-  async function beginMerge(define: (run: WorkflowRun) => unknown) {
+  async function beginMerge(define: (run: RunContext) => unknown) {
     const world = await setUp({ ...STORED, gossipInterval: 0.5, enableDefaultQueue: true }, 2)
     const { fabric, start } = world
     fabric.partition([0], [1])
     await fabric.until(() => [0, 1].every((at) => fabric.node(at).listPeers().length === 0), 60_000)
     const { promise: longStep, resolve: endStep } = Promise.withResolvers<void>()
     let longSteps = 0
-    const order = (run: WorkflowRun, isLong: boolean) =>
+    const order = (run: RunContext, isLong: boolean) =>
       isLong ? run.step('long', () => ++longSteps && longStep).then(() => longSteps) : define(run)
     for (const index of [0, 1]) {
       await fabric.call(index, 'queue_create', 'workflow.order')
@@ -312,7 +311,7 @@ describe('a merge that waits for a running step', () => {
       await fabric.advance(1_000)
     }
     await fabric.call(1, 'queue_create', 'prints')
-    const runs: WorkflowHandle[] = []
+    const runs: RunHandle[] = []
     // The runs need several requests to move, and their relays are newer than they are.
     for (let count = 0; count < 12; count++) runs.push(await start('order', false, 1))
     const long = await start('order', true, 1)

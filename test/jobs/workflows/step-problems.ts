@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import type { WorkflowRun } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import { setUp } from './sim-world.ts'
 
 /**
@@ -13,7 +13,7 @@ export async function problemsAfterFault(
   const sleep = (ms: number) =>
     new Promise<void>((resolve) => fabric.env(0).timers.after(ms, resolve))
   let isBroken = false
-  node.workflow('order', async (run: WorkflowRun, n: number) => {
+  node.workflow('order', async (run: RunContext, n: number) => {
     await run.step('book', () => sleep(5))
     await run.sleep('rest', 20_000)
     await run.step(`charge-${n}`, () => work(isBroken, sleep), { retries: 0 }).catch(() => {})

@@ -3,9 +3,9 @@ import { describe, expect, it } from 'vitest'
 import {
   NonRetryableError,
   RpcError,
+  type RunContext,
   type StepLimit,
   type StepOptions,
-  type WorkflowRun,
 } from '../../../src/index.ts'
 import { setUp } from './sim-world.ts'
 
@@ -158,7 +158,7 @@ describe('a NonRetryableError', () => {
     const attempts: string[] = []
     const charge = () => attempts.push('inner') && Promise.reject(new CardDeclinedError('declined'))
     node.register('charge', charge)
-    const inner = (run: WorkflowRun) =>
+    const inner = (run: RunContext) =>
       kind === 'step' ? run.step('inner', charge) : run.call('inner', 'charge')
     node.workflow('a', (run) => run.step('outer', () => attempts.push('outer') && inner(run)), {
       onError() {},

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest'
-import type { Step, WorkflowRun } from '../../../src/index.ts'
+import type { RunContext, Step } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 
 it('lets an aborted step finish on a stopping worker, although its inner step has to wait', async () => {
@@ -9,14 +9,14 @@ it('lets an aborted step finish on a stopping worker, although its inner step ha
   const pause = (ms: number) =>
     new Promise<void>((resolve) => fabric.env(0).timers.after(ms, resolve))
   let calls = 0
-  async function slow(branch: WorkflowRun, { signal }: Step) {
+  async function slow(branch: RunContext, { signal }: Step) {
     calls++
     branch.step('inner', () => {}).catch(() => {})
     await pause(2_500)
     signal.throwIfAborted()
   }
   // The function ends at once, so the step is already cancelled when its work begins.
-  const define = (run: WorkflowRun) =>
+  const define = (run: RunContext) =>
     Promise.race([
       run.race({ only: (branch) => branch.step('slow', (step) => slow(branch, step)) }),
       'done',

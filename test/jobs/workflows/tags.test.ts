@@ -1,7 +1,7 @@
 /** Who may use tags, and what happens to them in a fabric. tag-promises.ts has the storages. */
 import * as fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
-import { connect, type RunListing } from '../../../src/index.ts'
+import { connect } from '../../../src/index.ts'
 import { readTags, tagsProblem, tagsText } from '../../../src/jobs/wire/index.ts'
 import { startSite } from '../../cluster/users/users-world.ts'
 import { startQueueNode } from '../queue/start-queue-node.ts'
@@ -20,13 +20,13 @@ it("a user's runs get the tags of the login, and a user can neither set tags nor
     () => ada.workflows.start('note', null, { tags: { customer: 'bob' } }),
     () => bob.workflows.start('note', null, { tags }),
     () => bob.workflows.start('note', null, { headers }),
-    () => (bob as typeof bob & RunListing).workflows.list({ tags }),
+    () => bob.workflows.list({ tags }),
     () => bob.jobs.list('workflow.note', { tags }),
     () => bob.queues.peek('workflow.note', { tags }),
     () => bob.queues.deadLetters('workflow.note', { tags }),
   ])
     await expect(refused()).rejects.toMatchObject({ code: 'forbidden' })
-  expect((await (node as typeof node & RunListing).workflows.list({ tags })).runs).toHaveLength(1)
+  expect((await node.workflows.list({ tags })).runs).toHaveLength(1)
 })
 
 it('a node refuses a Map as tags', async () => {

@@ -4,8 +4,8 @@ import {
   CancelledError,
   type EndedRun,
   JobCancelledError,
+  type RunContext,
   type Step,
-  type WorkflowRun,
 } from '../../../src/index.ts'
 import { define, fail, sender, suspended, uniqueName, worker } from './flows.ts'
 
@@ -67,10 +67,10 @@ function racePromises(): void {
   })
 
   it('leave the signals of the losing waits for later ones', async () => {
-    const definition = async (run: WorkflowRun) => {
+    const definition = async (run: RunContext) => {
       const names: string[] = []
       for (const round of [1, 2, 3]) {
-        const wait = (name: string) => (branch: WorkflowRun) =>
+        const wait = (name: string) => (branch: RunContext) =>
           branch.waitFor(name, { step: `${name}-${round}` })
         names.push((await run.race({ done: wait('done'), refused: wait('refused') })).name)
       }
@@ -245,7 +245,7 @@ function unwindPromises(): void {
   })
 
   it('ends a run that has not begun at once, and a retry then runs it', async () => {
-    const definition = (run: WorkflowRun) => run.step('work', () => 'done')
+    const definition = (run: RunContext) => run.step('work', () => 'done')
     const { name, start, stop } = await define(definition)
     await stop()
     const run = await start()
@@ -278,7 +278,7 @@ function hookPromises(): void {
       onFailed: (run: EndedRun) => ended.push(['failed', run]),
       onCancelled: (run: EndedRun) => ended.push(['cancelled', run]),
     }
-    const definition = (run: WorkflowRun, input: string) =>
+    const definition = (run: RunContext, input: string) =>
       input === 'waits'
         ? run.waitFor('go')
         : run.step('one', () => input === 'fine' || fail('torn'), ONCE)
@@ -308,7 +308,7 @@ function hookPromises(): void {
 function continuationPromises(): void {
   it('keep the id and the unused signals of a run, and drop its steps', async () => {
     const keys: string[] = []
-    const definition = async (run: WorkflowRun, sum: number) => {
+    const definition = async (run: RunContext, sum: number) => {
       const { name, value } = await run.waitFor(['add', 'end'])
       await run.step('note', ({ idempotencyKey }) => keys.push(idempotencyKey))
       return name === 'end' ? sum : run.continueAsNew(sum + Number(value))

@@ -1,6 +1,6 @@
 /** Deploys around inner steps end in the same way without an async context, as in a browser. */
 import { describe, expect, it, vi } from 'vitest'
-import type { WorkflowRun } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import { sampleOf } from '../../support/sampled.ts'
 import type { Version } from './deployment.ts'
 
@@ -10,7 +10,7 @@ builtins.mockRestore()
 const { deployment } = await import('./deployment.ts')
 
 type Pause = (ms: number) => Promise<void>
-type Shape = (run: WorkflowRun, charge: () => Promise<unknown>, pause: Pause) => Promise<unknown>
+type Shape = (run: RunContext, charge: () => Promise<unknown>, pause: Pause) => Promise<unknown>
 
 /** A run takes the new side of a change, and then meets code that has only the given side. */
 async function meet(shape: Shape, side: 'old' | 'new') {
@@ -29,7 +29,7 @@ async function meet(shape: Shape, side: 'old' | 'new') {
   return [await state(), effects]
 }
 
-const retried = (run: WorkflowRun, work: () => Promise<unknown>) =>
+const retried = (run: RunContext, work: () => Promise<unknown>) =>
   run.step(
     'outer',
     async ({ attempt }) => {

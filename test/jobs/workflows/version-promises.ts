@@ -1,12 +1,12 @@
 /** What a run promises when two versions of its workflow meet, on every kind of storage. */
 import { describe, expect, it } from 'vitest'
-import type { WorkflowRun } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import { define, sender, suspended } from './flows.ts'
 
 export function versionPromises(): void {
   describe('two versions of a workflow', () => {
     function order(isNew: boolean, effects: string[]) {
-      return async (run: WorkflowRun) => {
+      return async (run: RunContext) => {
         const side = isNew && run.patched('provider') ? 'new' : 'old'
         const step = (name: string) => run.step(name, () => effects.push(`${run.id} ${name}`))
         try {
@@ -30,7 +30,7 @@ export function versionPromises(): void {
         await Promise.all(runs.map(suspended))
         await flow.stop()
         const replays = new Map<string, number>()
-        const old = (run: WorkflowRun) => {
+        const old = (run: RunContext) => {
           replays.set(run.id, (replays.get(run.id) ?? 0) + 1)
           return order(false, effects)(run)
         }

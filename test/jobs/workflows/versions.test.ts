@@ -1,6 +1,6 @@
 /** Tests in virtual time what happens when two versions of a workflow meet. */
 import { describe, expect, it } from 'vitest'
-import type { WorkflowRun } from '../../../src/index.ts'
+import type { RunContext } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { deployment, type Effect, type Version } from './deployment.ts'
 
@@ -88,38 +88,36 @@ describe('a run that has taken the new side of a change', () => {
     expect(effects.filter((name) => name === 'check' || name === 'ship')).toHaveLength(3)
   })
 
-  const shapes: Record<
-    string,
-    (run: WorkflowRun, effect: Effect, isNew: () => boolean) => unknown
-  > = {
-    'removes a step': async (run, effect, isNew) => {
-      if (!isNew()) await effect('old')
-      await run.waitFor('go')
-    },
-    'adds a step with a cleanup': async (run, effect, isNew) => {
-      if (isNew()) await effect('hold')
-      await run.waitFor('go')
-      if (isNew()) await effect('release')
-    },
-    'adds steps at the end': (run, effect, isNew) =>
-      isNew() && run.waitFor('go').then(() => effect('new')),
-    'replaces an error': (run, _, isNew) =>
-      isNew() ? run.waitFor('go') : Promise.reject(new Error('unsupported')),
-    'replaces a continuation': (run, _, isNew) =>
-      isNew() ? run.waitFor('go') : run.continueAsNew(null),
-    'changes the kind of a step': (run, effect, isNew) =>
-      isNew() ? run.waitFor('go') : effect('go'),
-    'is in a parallel branch': (run, effect, isNew) =>
-      Promise.all([
-        effect('first').then(() => effect(isNew() ? 'new' : 'old')),
-        effect('second').then(() => run.waitFor('go')),
-      ]),
-    'adds a timer beside a wait': (run, effect, isNew) =>
-      Promise.all([
-        run.waitFor('go'),
-        isNew() && run.sleep('nap', 20_000).then(() => effect('new')),
-      ]),
-  }
+  const shapes: Record<string, (run: RunContext, effect: Effect, isNew: () => boolean) => unknown> =
+    {
+      'removes a step': async (run, effect, isNew) => {
+        if (!isNew()) await effect('old')
+        await run.waitFor('go')
+      },
+      'adds a step with a cleanup': async (run, effect, isNew) => {
+        if (isNew()) await effect('hold')
+        await run.waitFor('go')
+        if (isNew()) await effect('release')
+      },
+      'adds steps at the end': (run, effect, isNew) =>
+        isNew() && run.waitFor('go').then(() => effect('new')),
+      'replaces an error': (run, _, isNew) =>
+        isNew() ? run.waitFor('go') : Promise.reject(new Error('unsupported')),
+      'replaces a continuation': (run, _, isNew) =>
+        isNew() ? run.waitFor('go') : run.continueAsNew(null),
+      'changes the kind of a step': (run, effect, isNew) =>
+        isNew() ? run.waitFor('go') : effect('go'),
+      'is in a parallel branch': (run, effect, isNew) =>
+        Promise.all([
+          effect('first').then(() => effect(isNew() ? 'new' : 'old')),
+          effect('second').then(() => run.waitFor('go')),
+        ]),
+      'adds a timer beside a wait': (run, effect, isNew) =>
+        Promise.all([
+          run.waitFor('go'),
+          isNew() && run.sleep('nap', 20_000).then(() => effect('new')),
+        ]),
+    }
   describe.each(Object.entries(shapes))('that %s', (_, shape) => {
     const patched: Version = (run, effect) => shape(run, effect, () => run.patched('change'))
     async function effectsAfter(...versions: Version[]) {
@@ -145,7 +143,7 @@ describe('a run that has taken the new side of a change', () => {
     using fabric = await createTestFabric({ nodes: 1, seed: 1 })
     const node = fabric.node(0)
     const sides: string[] = []
-    const loop = (isNew: boolean) => async (run: WorkflowRun) => {
+    const loop = (isNew: boolean) => async (run: RunContext) => {
       for (let at = 0; at < 60; at++) {
         await run.sleep(`nap-${at}`, 500)
         const side = at >= 40 && isNew && run.patched(`change ${at}`) ? 'new' : 'old'
@@ -368,7 +366,7 @@ describe('a deploy without patched', () => {
 
 describe('a change that concerns the work of a step', () => {
   let outerAttempts = 0
-  const retried = (run: WorkflowRun, work: (attempt: number) => Promise<unknown>) =>
+  const retried = (run: RunContext, work: (attempt: number) => Promise<unknown>) =>
     run.step(
       'pay',
       async ({ attempt }) => {

@@ -9,7 +9,7 @@ const WAIT = { timeout: 60_000 }
 async function started(settings: mpreg.SettingsInput) {
   const node = await startNode(settings)
   const calls: string[] = []
-  const work = (run: mpreg.EventRunContext) => {
+  const work = (run: mpreg.RunContext) => {
     calls.push(run.id)
     return run.waitFor('approval')
   }

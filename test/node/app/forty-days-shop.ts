@@ -1,11 +1,6 @@
 /** The application of forty-days.long.test.ts. Each order has ids, keys and errors of its own. */
 import type { Client } from '../../../src/client.ts'
-import {
-  type Node,
-  type ServerMethods,
-  setAttribute,
-  type WorkflowRun,
-} from '../../../src/index.ts'
+import { type Node, type RunContext, setAttribute } from '../../../src/index.ts'
 
 const WORKFLOWS = 10
 const FUNCTIONS = 20
@@ -22,7 +17,7 @@ function customerOf(order: number): string {
   return [...String(order)].map((digit) => 'ghijklmnop'[Number(digit)]).join('')
 }
 
-export async function defineShop(node: Node & ServerMethods): Promise<void> {
+export async function defineShop(node: Node): Promise<void> {
   for (let index = 0; index < FUNCTIONS; index++) node.register(`price${index}`, (n: number) => n)
   node.register('reserve', async (order: number) => {
     setAttribute('customer', customerOf(order))
@@ -30,7 +25,7 @@ export async function defineShop(node: Node & ServerMethods): Promise<void> {
     await node.events.send('order.placed', { customer: customerOf(order) })
     throw new Error(`nothing is in stock for ${customerOf(order)}`)
   })
-  async function fulfil(run: WorkflowRun, order: number): Promise<void> {
+  async function fulfil(run: RunContext, order: number): Promise<void> {
     let attempts = 0
     function charge(): Promise<unknown> {
       if (isFailing(order) || attempts++ < order % 2)

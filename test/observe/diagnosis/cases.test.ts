@@ -1,7 +1,7 @@
 /** What separates bad cases from good ones, in incidents on a simulated fabric. */
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { WorkKind } from '../../../src/core/wire/index.ts'
-import { type Client, setAttribute, type WorkflowRun } from '../../../src/index.ts'
+import { type Client, type RunContext, setAttribute } from '../../../src/index.ts'
 import { NodeMonitoring } from '../../../src/node/management/monitoring/node-monitoring.ts'
 import { measuredFabric } from '../../support/measured-fabric.ts'
 
@@ -136,7 +136,7 @@ it('has the stack frame of a job', async () => {
 
 it('names the release on which the failed runs began, if the good ones all end later', async () => {
   const { compare, fabric, load, program } = await setUp(1)
-  const trial = (release: string) => async (run: WorkflowRun) => {
+  const trial = (release: string) => async (run: RunContext) => {
     const first = await run.step('plan', () => release)
     await run.sleep('trial', 30_000)
     if (first !== release) throw new Error('the plan is out of date')
@@ -154,7 +154,7 @@ it('names the release on which the failed runs began, if the good ones all end l
 
 it('says that only the runs fail which began on the previous release', async () => {
   const { compare, fabric, load, problems, program } = await setUp(1)
-  const trial = (plan: object) => async (run: WorkflowRun) => {
+  const trial = (plan: object) => async (run: RunContext) => {
     const stored = await run.step('plan', () => plan)
     await run.sleep('trial', Number(run.id.at(-1)) % 2 === 0 ? 60_000 : 1_000)
     return 'currency' in plan && (stored as { currency: string }).currency.toUpperCase()
@@ -217,7 +217,7 @@ it('gets the attributes of handlers and steps from a worker that has only a clie
   }
   await fabric.settle(worker.declareQueue('mails', { maxRetries: 0 }))
   worker.consume('mails', ({ payload }) => check(payload), quiet)
-  const send = (run: WorkflowRun, plan: unknown) =>
+  const send = (run: RunContext, plan: unknown) =>
     run.step('send', () => check(plan), { retries: 0 })
   await fabric.settle(worker.workflow('digest', send, quiet).ready)
   await load(60, 500, (at) => {

@@ -41,7 +41,6 @@ import {
 } from '../../../core/telemetry/index.ts'
 import { requireWsLibrary } from '../../../core/transport/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
-import type { ServerMethods } from '../../../jobs/api/server-methods.ts'
 import { createKeyring } from '../../../jobs/encryption/index.ts'
 import type { MetersDeps } from '../../../observe/recording/index.ts'
 import {
@@ -82,7 +81,7 @@ export function createNode<
 >(
   input: SettingsWith<Q, C, L, P, M, R>,
   deps: NodeDeps & { readonly contract: A },
-): Promise<TypedNode<A, SwitchedOn<Q, C, L, P, M, R>> & ServerMethods<A>>
+): Promise<TypedNode<A, SwitchedOn<Q, C, L, P, M, R>>>
 /**
  * Creates a node. It does not listen until `start` is called.
  * @throws {SettingsError} If the settings are invalid. The error names every unknown key and
@@ -99,42 +98,42 @@ export function createNode<
 >(
   input?: SettingsWith<Q, C, L, P, M, R>,
   deps?: NodeDeps,
-): Promise<Node & ServerMethods & SystemsWith<Q, C, L, P, M, R>>
+): Promise<Node & SystemsWith<Q, C, L, P, M, R>>
 // When one type argument is given explicitly, the compiler does not infer the others. These
 // overloads therefore detect which of the common systems are enabled.
 export function createNode<A extends Api>(
   input: SettingsInput & QueuesOn & CacheOn & CoordinationOn,
   deps?: NodeDeps,
-): Promise<TypedNode<A, 'queues' | 'cache' | 'coordination'> & ServerMethods<A>>
+): Promise<TypedNode<A, 'queues' | 'cache' | 'coordination'>>
 export function createNode<A extends Api>(
   input: SettingsInput & QueuesOn & CacheOn,
   deps?: NodeDeps,
-): Promise<TypedNode<A, 'queues' | 'cache'> & ServerMethods<A>>
+): Promise<TypedNode<A, 'queues' | 'cache'>>
 export function createNode<A extends Api>(
   input: SettingsInput & QueuesOn & CoordinationOn,
   deps?: NodeDeps,
-): Promise<TypedNode<A, 'queues' | 'coordination'> & ServerMethods<A>>
+): Promise<TypedNode<A, 'queues' | 'coordination'>>
 export function createNode<A extends Api>(
   input: SettingsInput & CacheOn & CoordinationOn,
   deps?: NodeDeps,
-): Promise<TypedNode<A, 'cache' | 'coordination'> & ServerMethods<A>>
+): Promise<TypedNode<A, 'cache' | 'coordination'>>
 export function createNode<A extends Api>(
   input: SettingsInput & QueuesOn,
   deps?: NodeDeps,
-): Promise<TypedNode<A, 'queues'> & ServerMethods<A>>
+): Promise<TypedNode<A, 'queues'>>
 export function createNode<A extends Api>(
   input: SettingsInput & CacheOn,
   deps?: NodeDeps,
-): Promise<TypedNode<A, 'cache'> & ServerMethods<A>>
+): Promise<TypedNode<A, 'cache'>>
 export function createNode<A extends Api>(
   input: SettingsInput & CoordinationOn,
   deps?: NodeDeps,
-): Promise<TypedNode<A, 'coordination'> & ServerMethods<A>>
+): Promise<TypedNode<A, 'coordination'>>
 /** Creates a node that is typed by an {@link Api}: `createNode<Shop>(settings)`. */
 export function createNode<A extends Api>(
   input?: SettingsInput,
   deps?: NodeDeps,
-): Promise<TypedNode<A> & ServerMethods<A>>
+): Promise<TypedNode<A>>
 /**
  * Creates a node that runs in this process. Register its functions, and then call `start`. Pass an
  * {@link Api} as the type argument to have names and payloads checked: `createNode<Shop>()`.
@@ -182,12 +181,12 @@ function missingDatabase(input: SettingsInput, settings: Settings, deps: NodeDep
 export function createNodeFromFile<A extends Contract>(
   file: string,
   deps: NodeDeps & { readonly contract: A },
-): Promise<TypedNode<A> & ServerMethods<A>>
+): Promise<TypedNode<A>>
 export function createNodeFromFile<A extends Api = never>(
   file: WhereNamed<NoInfer<A>, string>,
   deps?: NodeDeps,
-): Promise<TypedNode<NoInfer<A>> & ServerMethods<A>>
-export function createNodeFromFile(file: string, deps?: NodeDeps): Promise<Node & ServerMethods>
+): Promise<TypedNode<NoInfer<A>>>
+export function createNodeFromFile(file: string, deps?: NodeDeps): Promise<Node>
 export function createNodeFromFile(file: string, deps?: NodeDeps): Promise<unknown> {
   return createOperatedNode({ file }, deps)
 }

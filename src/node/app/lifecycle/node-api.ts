@@ -13,6 +13,7 @@ import type { Settings, SettingsFormat } from '../../../core/settings/index.ts'
 import type { ApplicationLogger, LogSink, WorkFeed } from '../../../core/telemetry/index.ts'
 import type { Network } from '../../../core/transport/index.ts'
 import type { GoodbyeReason, Message, Problem } from '../../../core/wire/index.ts'
+import type { ServerMethods } from '../../../jobs/api/server-methods.ts'
 import type { EncryptionOptions } from '../../../jobs/encryption/index.ts'
 import type { ManagementViews } from '../../../observe/http-api/index.ts'
 import type { Anywhere } from '../../client/anywhere.ts'
@@ -81,7 +82,7 @@ export interface NodeDeps {
   readonly encryption?: EncryptionOptions | undefined
 }
 
-export interface Node extends NamedSystems, Presence {
+export interface Node extends NamedSystems, Presence, ServerMethods {
   readonly settings: Settings
   /** This node without the types of its API, so that it accepts any name and any payload. */
   readonly untyped: Node

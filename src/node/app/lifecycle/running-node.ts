@@ -63,7 +63,6 @@ import {
   PASSIVE_NODE_ID,
   type Problem,
 } from '../../../core/wire/index.ts'
-import type { ServerMethods } from '../../../jobs/api/server-methods.ts'
 import { erase } from '../../../jobs/client/erase.ts'
 import { HOOK_SLOT, type HookSlot } from '../../../jobs/client/hooks/hook-slot.ts'
 import { queueSystem } from '../../../jobs/server/system.ts'
@@ -486,7 +485,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     details: (...given) => this.#client.jobs.details(...given),
   }
 
-  readonly erase: ServerMethods['erase'] = (...given) => erase(this.#client, ...given)
+  readonly erase: Node['erase'] = (...given) => erase(this.#client, ...given)
 
   readonly workflow: Node['workflow'] = (...given) => {
     const worker = this.#client.workflow(...given)
@@ -498,7 +497,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return this.#env.log.scope('client.api')
   }
 
-  get events(): ServerMethods['events'] {
+  get events(): Node['events'] {
     return this.#client.events
   }
 

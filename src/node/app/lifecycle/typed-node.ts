@@ -18,6 +18,7 @@ import type {
 import type { Call, FunctionOptions } from '../../../core/rpc/index.ts'
 import type { QueueManagement } from '../../../jobs/client/management-api.ts'
 import type { TypedQueueMethods } from '../../../jobs/client/typed-queues.ts'
+import type { Events } from '../../../jobs/workflows/event-api.ts'
 import type { WorkflowMethods } from '../../../jobs/workflows/workflow-api.ts'
 import type { Anywhere } from '../../client/anywhere.ts'
 import type { Streamed } from '../../client/api.ts'
@@ -46,6 +47,8 @@ interface NodeOf<A> extends Omit<Node, keyof TypedMethods<A>>, TypedMethods<A> {
 interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A>, WorkflowMethods<A> {
   /** The queues of this node. It is undefined until they are turned on. */
   readonly queues: TypedNodeQueues<A> | undefined
+  /** See {@link Node.events}. */
+  readonly events: Events<A>
   /** See {@link Node.anywhere}. */
   readonly anywhere: Anywhere<SentPayloads<A>>
   /**

@@ -147,7 +147,7 @@ function disclosureOf(
   { mgmtEnabled, mgmtShowProgress, name }: RunningFabric['host']['settings'],
   caller: Pick<JobQuestion, 'withheld' | 'withProgress'>,
 ) {
-  const withProgress = caller.withProgress && (mgmtEnabled || mgmtShowProgress === true)
+  const withProgress = caller.withProgress && (mgmtEnabled || mgmtShowProgress)
   const ofNode = mgmtEnabled
     ? null
     : `Payloads, results${withProgress ? '' : ', progress'} and whole errors are not shown, because the queue's node ${name} does not have the setting mgmt_enabled.`

@@ -2,13 +2,13 @@
  * The workflow of the exported runs in this folder. Release 0.8.0 has stored them without
  * `defaults`, and `late-cancel.json` with `'0.6'`.
  */
-import type { RestoredError, WorkflowRun } from '../../../../src/index.ts'
+import type { RestoredError, RunContext } from '../../../../src/index.ts'
 
 const decline = () => Promise.reject(Object.assign(new Error('declined'), { code: 42 }))
 
 /** @param ran It gets the name of each step whose work runs. */
 export function trip(ran: string[], beforeReturn?: () => unknown) {
-  return async (run: WorkflowRun, how: 'waits' | 'leaves' | 'returns') => {
+  return async (run: RunContext, how: 'waits' | 'leaves' | 'returns') => {
     const step = (name: string) => run.step(name, () => void ran.push(name))
     try {
       await step('book')

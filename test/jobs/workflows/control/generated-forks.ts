@@ -5,7 +5,7 @@
  */
 import { expect } from 'vitest'
 import { createSeededRandom, type Random } from '../../../../src/core/base/index.ts'
-import type { WorkflowHandle } from '../../../../src/index.ts'
+import type { RunHandle } from '../../../../src/index.ts'
 import {
   isOpenJob,
   type JobHistoryPage,
@@ -123,7 +123,7 @@ class ForkTrial {
   }
 
   /** Sends a run and its children the signals that they need, and judges the run. */
-  async #finish(run: WorkflowHandle): Promise<void> {
+  async #finish(run: RunHandle): Promise<void> {
     for (let polls = 0; polls < POLLS_MAX; polls++) {
       if (await this.#advance(run)) return
       await pause(this.#world.env, POLL_MS)
@@ -132,7 +132,7 @@ class ForkTrial {
   }
 
   /** Resolves with whether the run has ended. */
-  async #advance(run: WorkflowHandle): Promise<boolean> {
+  async #advance(run: RunHandle): Promise<boolean> {
     const seen = this.#observations.of(run.id)
     const status = await run.status()
     const history = await this.#history(run)
@@ -154,7 +154,7 @@ class ForkTrial {
     return false
   }
 
-  async #history({ id, queue }: WorkflowHandle) {
+  async #history({ id, queue }: RunHandle) {
     const kwargs = { queue_name: queue, job_id: id }
     const page = (await this.client.callWith({ kwargs }, 'queue_job_export')) as JobHistoryPage
     const records = page.steps.flatMap((text) => JSON.parse(text) as StepRecord[])

@@ -1,7 +1,7 @@
 /** The promises about signals, requests, output and slots, which the interpreter lacks. */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { JobStatus, WorkflowHandle } from '../../../../src/index.ts'
+import type { JobStatus, RunHandle } from '../../../../src/index.ts'
 import { comparable } from './judge.ts'
 import { chunkOf, type Observations, type RunObservations } from './observations.ts'
 import type { Part } from './programs.ts'
@@ -48,7 +48,7 @@ export function checkReply(input: string, [reply, again]: Reply[], seen: RunObse
 }
 
 /** @throws {Violation} If a completed run lacks the chunk of a completed step, or has it twice. */
-export async function checkOutput(run: WorkflowHandle, seen: RunObservations): Promise<void> {
+export async function checkOutput(run: RunHandle, seen: RunObservations): Promise<void> {
   const expected = [...seen.generations].flatMap(([generation, { attempts, storedMs }]) =>
     attempts
       .filter(({ attempt, work }) => work.writes && attempt > work.failures)

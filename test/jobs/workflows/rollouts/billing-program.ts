@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import { flushCompileCache } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createNode, type SettingsInput, type WorkflowRun } from '../../../../src/index.ts'
+import { createNode, type RunContext, type SettingsInput } from '../../../../src/index.ts'
 import { print } from '../print-line.ts'
 
 export interface Setup {
@@ -44,7 +44,7 @@ const STEP_MS = 100
 const SLEEP_MS = 300
 const { settings, version }: Setup = JSON.parse(process.env.SETUP ?? '')
 
-async function bill(run: WorkflowRun, input: Subscription) {
+async function bill(run: RunContext, input: Subscription) {
   const { gate, lastMonth, month } = input
   async function perform(step: string): Promise<void> {
     function report(what: StepEvent['what'], result: string, idempotencyKey?: string): void {

@@ -4,7 +4,7 @@
  */
 import * as fc from 'fast-check'
 import { expect } from 'vitest'
-import type { Node, WorkflowRun } from '../../../../src/index.ts'
+import type { Node, RunContext } from '../../../../src/index.ts'
 import { type OpenWorld, pause, type World } from '../generated/worlds.ts'
 import { isOpen, type ModelRun, SlotModel, type Start } from './model.ts'
 
@@ -77,7 +77,7 @@ class Comparison {
     return this.#node(index).workflow('call', (run) => this.#call(run), options).ready
   }
 
-  async #call(run: WorkflowRun): Promise<unknown> {
+  async #call(run: RunContext): Promise<unknown> {
     try {
       for (let round = 0; ; round++) {
         const command = await run.waitFor('do', { step: `wait-${round}` })

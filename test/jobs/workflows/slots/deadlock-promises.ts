@@ -1,6 +1,6 @@
 /** Tests runs that wait for each other's slots, for every kind of queue storage. */
 import { expect, it } from 'vitest'
-import type { Job, WorkflowRun } from '../../../../src/index.ts'
+import type { Job, RunContext } from '../../../../src/index.ts'
 import { define, sender, suspended, uniqueName } from '../flows.ts'
 
 const OPTIONS = { queue: { maxOpenPerKey: 1 } } as const
@@ -8,7 +8,7 @@ const OPTIONS = { queue: { maxOpenPerKey: 1 } } as const
 /** Names the workflow and the key of the run's child. */
 type Other = { workflow: string; fairKey: string } | null
 
-async function callOther(run: WorkflowRun, other: Other): Promise<unknown> {
+async function callOther(run: RunContext, other: Other): Promise<unknown> {
   if (other === null) return 'done'
   await run.waitFor('go')
   return run.child('other', other.workflow, null, { fairKey: other.fairKey })
@@ -53,7 +53,7 @@ export function deadlockPromises(): void {
   it('of a cleanup with the run that supersedes it end', async () => {
     const name = uniqueName('talk')
     let seen = ''
-    const talk = async (run: WorkflowRun, isChild: boolean) => {
+    const talk = async (run: RunContext, isChild: boolean) => {
       if (isChild) return
       await run
         .waitFor('never')

@@ -1,7 +1,7 @@
 /** Tests that deadlocks end, and that nothing else is taken for one, in virtual time. */
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { WorkflowRun } from '../../../../src/index.ts'
+import type { RunContext } from '../../../../src/index.ts'
 import { sampled } from '../../../support/sampled.ts'
 import { setUp } from '../sim-world.ts'
 
@@ -36,7 +36,7 @@ function ordered(tree: Tree, lowest = 0): Tree {
 /** Returns how many runs did not complete. A run counts itself and its children. */
 async function lostAmong(roots: readonly Tree[], limit: number): Promise<number> {
   const { fabric } = await setUp({}, 2)
-  async function grow(run: WorkflowRun, { children, sleepMs }: Tree): Promise<number> {
+  async function grow(run: RunContext, { children, sleepMs }: Tree): Promise<number> {
     await run.sleep('first', sleepMs)
     const counts = children.map((child, at) =>
       run.child(`child-${at}`, workflowOf(child), child, keyOf(child)).catch((error) => {
@@ -85,13 +85,13 @@ describe('generated trees of runs', async () => {
 })
 
 describe('runs that wait for the slots of each other', () => {
-  type Wait = (run: WorkflowRun, other: string) => Promise<unknown>
+  type Wait = (run: RunContext, other: string) => Promise<unknown>
   const child: Wait = (run, other) => run.child('child', other, null, NORTH)
 
   /** Starts as many runs of `a` and of `b` as the limit allows. Only the last one does `wait`. */
   async function crossed(wait: Wait, limit = 1) {
     const { fabric, node, warnings } = await setUp()
-    const flow = async (run: WorkflowRun, other: string | null) => {
+    const flow = async (run: RunContext, other: string | null) => {
       if (other === null) return 'done'
       await run.sleep('until all have begun', 1_000)
       return run.id === `b-${limit}` ? wait(run, other) : child(run, other)
@@ -131,7 +131,7 @@ describe('runs that wait for the slots of each other', () => {
 
   it('are found among more keys than one search examines, while further keys come', async () => {
     const { fabric, node } = await setUp()
-    const flow = async (run: WorkflowRun, other: string | null) => {
+    const flow = async (run: RunContext, other: string | null) => {
       if (other === null) return run.waitFor('never')
       await run.sleep('until the search is under way', 5_000)
       return child(run, other)

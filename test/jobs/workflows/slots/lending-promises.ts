@@ -1,6 +1,6 @@
 /** Tests how runs lend their slots, for every kind of queue storage. */
 import { expect, it, vi } from 'vitest'
-import type { WorkflowRun } from '../../../../src/index.ts'
+import type { RunContext } from '../../../../src/index.ts'
 import { define, fail, sender, suspended, uniqueName } from '../flows.ts'
 
 const NORTH = { fairKey: 'north' }
@@ -16,7 +16,7 @@ export function lendingPromises(): void {
     const name = uniqueName('fan')
     const begun: number[] = []
     let [open, most] = [0, 0]
-    const fanOut = async (run: WorkflowRun, child: number | null) => {
+    const fanOut = async (run: RunContext, child: number | null) => {
       if (child === null) {
         const all = Array.from({ length: 10 }, (_, at) => run.child(`child-${at}`, name, at, NORTH))
         return (await Promise.all(all)).length
@@ -37,7 +37,7 @@ export function lendingPromises(): void {
   it('go to a child that waits in the line before its parent adopts it', async () => {
     const name = uniqueName('build')
     const order: string[] = []
-    const build = async (run: WorkflowRun, needs: string | null) => {
+    const build = async (run: RunContext, needs: string | null) => {
       if (needs !== null) {
         await run.waitFor('go')
         await run.child('needs', name, null, { ...NORTH, id: needs })
@@ -55,7 +55,7 @@ export function lendingPromises(): void {
 
   it('reach the held child of an adopted run of another workflow', async () => {
     const [a, b] = [uniqueName('a'), uniqueName('b')]
-    const adopt = async (run: WorkflowRun, isLeaf: boolean) => {
+    const adopt = async (run: RunContext, isLeaf: boolean) => {
       if (isLeaf) return 'leaf'
       await run.waitFor('go')
       return run.child('adopted', b, null, { id: 'middle' })
@@ -72,7 +72,7 @@ export function lendingPromises(): void {
   it('go to a failed child again when its parent is retried', async () => {
     const name = uniqueName('retried')
     let isBroken = true
-    const work = (run: WorkflowRun, isChild: boolean) =>
+    const work = (run: RunContext, isChild: boolean) =>
       isChild
         ? run.step('work', () => (isBroken ? fail('broken') : 'done'), { retries: 0 })
         : run.child('child', name, true, NORTH)
@@ -86,7 +86,7 @@ export function lendingPromises(): void {
 
   it('are not lent to a detached child that its parent does not await', async () => {
     const name = uniqueName('spawner')
-    const spawn = async (run: WorkflowRun, isChild: boolean) => {
+    const spawn = async (run: RunContext, isChild: boolean) => {
       if (isChild) return 'child'
       run.child('child', name, true, { ...NORTH, id: 'child', detached: true }).catch(() => {})
       return run.waitFor('go')
@@ -103,7 +103,7 @@ export function lendingPromises(): void {
 
   it('are lent to a detached child that is awaited late, or beside another handler', async () => {
     const name = uniqueName('late')
-    const awaitLater = async (run: WorkflowRun, isChild: boolean) => {
+    const awaitLater = async (run: RunContext, isChild: boolean) => {
       if (isChild) return 'child'
       const child = run.child('child', name, true, { ...NORTH, detached: true })
       child.catch(() => {})
@@ -116,7 +116,7 @@ export function lendingPromises(): void {
 
   it('are lent to a detached child that a cleanup has left behind', async () => {
     const name = uniqueName('sweeper')
-    const sweep = (run: WorkflowRun, isChild: boolean) =>
+    const sweep = (run: RunContext, isChild: boolean) =>
       isChild ||
       run.waitFor('never').finally(() => {
         void run.child('sweep', name, true, { ...NORTH, id: 'sweep', detached: true })
@@ -133,7 +133,7 @@ export function lendingPromises(): void {
     const name = uniqueName('impatient')
     const events: string[] = []
     const go = Promise.withResolvers<void>()
-    const race = async (run: WorkflowRun, role: string) => {
+    const race = async (run: RunContext, role: string) => {
       if (role === 'first') return run.now('begun').then(() => run.step('work', () => go.promise))
       if (role === 'second') return run.step('second', () => events.push('second'))
       const first = run.child('first', name, 'first', { ...NORTH, id: 'first' })
@@ -165,7 +165,7 @@ export function lendingPromises(): void {
     const name = uniqueName('poller')
     let rounds = 0
     let isOver = false
-    const poll = async (run: WorkflowRun, isManual: boolean) => {
+    const poll = async (run: RunContext, isManual: boolean) => {
       if (isManual) return run.step('count', () => rounds)
       if (await run.step('poll', () => ++rounds > 0 && isOver)) return
       await Promise.race([
@@ -175,7 +175,7 @@ export function lendingPromises(): void {
       return
     }
     // Each successor takes a while, so that its parent ends before it does.
-    const slowly = async (run: WorkflowRun, isManual: boolean) => {
+    const slowly = async (run: RunContext, isManual: boolean) => {
       await run.sleep('begin', 400)
       return poll(run, isManual)
     }
@@ -188,7 +188,7 @@ export function lendingPromises(): void {
 
   it('stay taken by a borrower that outlives its lender', async () => {
     const name = uniqueName('heir')
-    const leave = (run: WorkflowRun, role: string) => {
+    const leave = (run: RunContext, role: string) => {
       if (role !== 'parent') return run.waitFor('go')
       const heir = run.child('heir', name, 'heir', { ...NORTH, id: 'heir', detached: true })
       return Promise.race([heir, run.waitFor('go')])

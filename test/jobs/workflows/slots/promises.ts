@@ -5,8 +5,8 @@ import {
   type Job,
   JobCancelledError,
   type Node,
+  type RunContext,
   type StartOptions,
-  type WorkflowRun,
 } from '../../../../src/index.ts'
 import { define, fail, sender, suspended, uniqueName, worker } from '../flows.ts'
 import { deadlockPromises } from './deadlock-promises.ts'
@@ -35,7 +35,7 @@ export function slotPromises(nodes: () => readonly Node[]): void {
 
 function limitPromises(nodes: () => readonly Node[]): void {
   it('say whether a run waits for a slot, for its delay or for the run that it supersedes', async () => {
-    const cleaning = async (run: WorkflowRun) => {
+    const cleaning = async (run: RunContext) => {
       try {
         await run.waitFor('go')
       } finally {
@@ -231,7 +231,7 @@ function childPromises(): void {
     ['detached and delayed', { detached: true, delaySeconds: 0.3 }],
   ])('never make a run wait for its %s descendants, in any workflow', async (_, options) => {
     const [a, b] = [uniqueName('a'), uniqueName('b')]
-    const descend = (run: WorkflowRun, [next, ...rest]: [string, string?][]) =>
+    const descend = (run: RunContext, [next, ...rest]: [string, string?][]) =>
       next === undefined
         ? 'leaf'
         : run.child('child', next[0], rest, { ...options, fairKey: next[1] })
@@ -245,7 +245,7 @@ function childPromises(): void {
     'let a run race its detached child, although its line has reached %o',
     async (size) => {
       const name = uniqueName('racer')
-      const race = async (run: WorkflowRun, isParent: boolean) => {
+      const race = async (run: RunContext, isParent: boolean) => {
         if (!isParent) return 'leaf'
         await run.waitFor('go')
         const child = run.child('child', name, false, { ...NORTH, detached: true })
@@ -263,7 +263,7 @@ function childPromises(): void {
 
   it('limit the children that have another key than their parent', async () => {
     const name = uniqueName('fan')
-    const fanOut = (run: WorkflowRun, isChild: boolean) =>
+    const fanOut = (run: RunContext, isChild: boolean) =>
       isChild ? run.waitFor('go') : run.child('child', name, true, { ...NORTH, id: 'child' })
     await define(fanOut, ONE, name)
     const holder = await sender.workflows.start(name, true, NORTH)

@@ -1,6 +1,6 @@
 /** Tests the limits on open runs where that needs virtual time, crashes or a merge. */
 import { describe, expect, it } from 'vitest'
-import type { WorkflowRun } from '../../../../src/index.ts'
+import type { RunContext } from '../../../../src/index.ts'
 import { simulated } from '../generated/worlds.ts'
 import { STORED, setUp } from '../sim-world.ts'
 import { checkSlots } from './compare.ts'
@@ -39,7 +39,7 @@ describe('slots of open runs', () => {
     fabric.partition([0], [1])
     await fabric.advance(120_000)
     const begun: unknown[] = []
-    const call = async (run: WorkflowRun) => {
+    const call = async (run: RunContext) => {
       await run.step('begin', () => begun.push(run.id))
       await run.waitFor('go')
     }
@@ -68,7 +68,7 @@ describe('slots of open runs', () => {
     const woken: string[] = []
     const step = Promise.withResolvers<void>()
     const children: Record<string, string[]> = { root: ['first', 'upper'], upper: ['leaf'] }
-    const work = (run: WorkflowRun) => {
+    const work = (run: RunContext) => {
       const note = () => woken.push(run.id) && run.id === 'leaf' && step.promise
       return Promise.all([
         ...(children[run.id] ?? []).map((id) => run.child(id, 'tree', null, { ...NORTH, id })),
@@ -95,7 +95,7 @@ describe('slots of open runs', () => {
   it('pass to the newer run wherever the node crashes while it supersedes', async () => {
     const { fabric } = await setUp(STORED)
     const events = new Set<string>()
-    async function talk(run: WorkflowRun, isOld: unknown) {
+    async function talk(run: RunContext, isOld: unknown) {
       await run.step('begin', () => void events.add(isOld ? 'old' : 'new'))
       if (isOld)
         await run

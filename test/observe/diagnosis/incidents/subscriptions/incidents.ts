@@ -1,7 +1,6 @@
 /** Incidents of a shop that sells subscriptions. */
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
-import type { Node, ServerMethods } from '../../../../../src/index.ts'
 import { currentShop } from '../evidence/parts.ts'
 import { work } from '../harness/parts.ts'
 import { allOf, continues, someFailed, stopped } from '../harness/provocation.ts'
@@ -24,7 +23,7 @@ export const eventFieldMoved: Incident = {
         on: { event: 'invoice.paid', key: 'invoiceId' },
       })
       app.post('/webhooks', async ({ body }, response) => {
-        await (node as Node & ServerMethods).events.send('invoice.paid', body)
+        await node.events.send('invoice.paid', body)
         response.sendStatus(204)
       })
     },
