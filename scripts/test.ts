@@ -48,10 +48,9 @@ async function main(args: readonly string[]): Promise<void> {
 }
 
 async function runStages(wanted: readonly Stage[], command: Command): Promise<Result[]> {
-  const failedSample = journal
-    .entries()
-    .find(({ failed, name }) => failed > 0 && SAMPLED_TESTS.includes(name))
-  const sample = sampleVariables(failedSample?.seed)
+  const names = new Set(wanted.flatMap(({ items }) => items.map(({ name }) => name)))
+  const failure = journal.entries().find(({ failed, name }) => failed > 0 && names.has(name))
+  const sample = sampleVariables(failure?.seed)
   const { kept, stages } = planRun(withInputs(wanted, sample), command, { journal, times })
   const items = stages.flatMap((stage) => stage.items)
   if (command.isListing) {
@@ -97,7 +96,8 @@ async function runStage(
     results.set(result.name, result)
     const task = tasks.get(result.name)
     // An option of Vitest may leave out tests, or change how they run.
-    if (task !== undefined && args.length === 0) journal.add({ ...task, ...result })
+    if (task === undefined || args.length > 0) return
+    journal.add({ ...task, ...result, ...(result.failed > 0 && { seed: sample.SWEEP_SEED }) })
   }
   const files = items.flatMap(({ check, name }) => (check ? [] : [name]))
   const checks = items.flatMap(({ check }) => check ?? [])

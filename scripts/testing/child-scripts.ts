@@ -19,6 +19,9 @@ export interface RunOptions {
   readonly endsGroup?: () => boolean
 }
 
+/** A child has its own process group, so a SIGKILL for that of the run does not reach it. */
+const FOLLOW_PARENT = new URL('../follow-parent.mjs', import.meta.url).href
+
 const running = new Set<ChildProcess>()
 /** The processor time of the children whose end has been handled. */
 let countedMs = 0
@@ -38,7 +41,7 @@ export function runNode(
     ...variables,
   }
   const stdio: StdioOptions = mode === 'show' ? 'inherit' : ['ignore', 'pipe', 'pipe']
-  const child = spawn(process.execPath, [...process.execArgv, ...args], {
+  const child = spawn(process.execPath, ['--import', FOLLOW_PARENT, ...args], {
     cwd: root,
     env,
     stdio,

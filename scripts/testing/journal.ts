@@ -26,7 +26,7 @@ export interface Task {
   readonly isPartial: boolean
   /** A hash of everything that the result depends on. */
   readonly inputs: string
-  /** The seed, if the file belongs to the sample of the long tests. */
+  /** The seed, if the file belongs to the sample of the long tests, or has failed. */
   readonly seed?: string | undefined
 }
 
@@ -51,7 +51,7 @@ export class Journal {
     for (const line of lines) {
       try {
         const entry: Entry = JSON.parse(line)
-        this.#entries.set(keyOf(entry), entry)
+        this.#keep(entry)
       } catch {
         // The line is empty, or a run was killed while it wrote the line.
       }
@@ -65,13 +65,14 @@ export class Journal {
   }
 
   add(entry: Entry): void {
-    this.#entries.set(keyOf(entry), entry)
+    this.#keep(entry)
     mkdirSync(path.dirname(this.#file), { recursive: true })
     appendFileSync(this.#file, lineOf(entry))
   }
 
-  hasFailed(task: Task): boolean {
-    return (this.#entries.get(keyOf(task))?.failed ?? 0) > 0
+  /** It does not matter whether the file has failed with some of its cases or with all. */
+  hasFailed({ name }: Task): boolean {
+    return [true, false].some((isPartial) => this.#entries.get(keyOf({ isPartial, name }))?.failed)
   }
 
   /**
@@ -83,9 +84,16 @@ export class Journal {
     const isSame = entry?.inputs === task.inputs && entry.seed === task.seed
     return isSame && entry.failed + entry.skipped === 0 ? entry : undefined
   }
+
+  /** A result of all cases replaces the failure of some. */
+  #keep(entry: Entry): void {
+    const partial = keyOf({ isPartial: true, name: entry.name })
+    if (this.#entries.get(partial)?.failed) this.#entries.delete(partial)
+    this.#entries.set(keyOf(entry), entry)
+  }
 }
 
-function keyOf({ isPartial, name }: Task): string {
+function keyOf({ isPartial, name }: Pick<Task, 'isPartial' | 'name'>): string {
   return `${name} ${isPartial}`
 }
 

@@ -47,7 +47,7 @@ export function startMpreg(args: readonly string[], env: Record<string, string> 
 export function startProgram(
   file: string,
   args: readonly string[] = [],
-  env: Record<string, string> = {},
+  env: NodeJS.ProcessEnv = {},
 ): Running {
   return startCommand(process.execPath, [file, ...args], { env })
 }
@@ -56,7 +56,7 @@ export function startProgram(
 export function startCommand(
   command: string,
   args: readonly string[],
-  { cwd, env }: { readonly cwd?: string; readonly env?: Record<string, string> } = {},
+  { cwd, env }: { readonly cwd?: string; readonly env?: NodeJS.ProcessEnv } = {},
 ): Running {
   const child = spawn(command, args, {
     cwd,

@@ -11,7 +11,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { startProgram } from '../support/run-mpreg.ts'
 
@@ -39,24 +39,26 @@ function repository() {
   function writeTest(name: string, body = ''): void {
     const code = `import { appendFileSync } from 'node:fs'
       import { it } from 'vitest'
-      it('runs', async () => { appendFileSync(${JSON.stringify(log)}, '${name}'); ${body} })`
+      const log = ${JSON.stringify(log)}
+      it('runs', async () => { appendFileSync(log, '${name}'); ${body} })`
     write(`src/${name}.test.ts`, code)
   }
-  function start(args: string[], env: Record<string, string> = {}) {
+  function start(args: string[], env: NodeJS.ProcessEnv = {}) {
     writeFileSync(log, '')
     const own = { CI: '', NODE_OPTIONS: '', ...env }
     const running = startProgram(path.join(folder, 'scripts/test.ts'), args, own)
     onTestFinished(() => void running.process.kill())
     return running
   }
-  async function run(args: string[] = [], env?: Record<string, string>) {
+  const ran = () => readFileSync(log, 'utf8')
+  async function run(args: string[] = [], env?: NodeJS.ProcessEnv) {
     const { code, stderr, stdout } = await start(args, env).finished
-    const order = readFileSync(log, 'utf8')
+    const order = ran()
     const last = stdout.trimEnd().split('\n').at(-1)
     return { code, last, order, ran: [...order].sort().join(''), stderr }
   }
   for (const name of 'abc') writeTest(name)
-  return { run, start, write, writeTest }
+  return { ran, run, start, write, writeTest }
 }
 
 const GREEN = { code: 0, last: '3 passed, 0 failed, 0 skipped' }
@@ -92,6 +94,26 @@ it('runs an earlier failure first, even after a run that left out its test', asy
   writeTest('c')
   expect(await run()).toMatchObject({ ...GREEN, order: expect.stringMatching(/^c..$/) })
   expect(await run(['--failed'])).toMatchObject({ code: 0, ran: '' })
+})
+
+it('repeats a failure with its seed, also among all cases', async () => {
+  const { run, writeTest } = repository()
+  writeTest('c', "if (process.env.SWEEP_SEED === '7') throw new Error()")
+  expect(await run([], { SWEEP_SEED: '7' })).toMatchObject({ code: 1 })
+  expect(await run(['--failed'], { SWEEP_SEED: undefined })).toMatchObject({ code: 1, ran: 'c' })
+  writeTest('c')
+  expect(await run(['--failed', '.test'])).toMatchObject({ code: 0, ran: 'c' })
+  expect(await run(['--failed'])).toMatchObject({ code: 0, ran: '' })
+})
+
+it('ends its tests when it is killed', async () => {
+  const { ran, start, writeTest } = repository()
+  writeTest('c', "appendFileSync(log, ' ' + process.ppid); await new Promise(() => {})")
+  const running = start(['c.test', '--testTimeout=600000'])
+  await expect.poll(ran).toMatch(/^c \d+$/)
+  running.process.kill('SIGKILL')
+  const vitest = Number(ran().slice(2))
+  await vi.waitFor(() => expect(() => process.kill(vitest, 0)).toThrow('ESRCH'), 30_000)
 })
 
 it('keeps the results of a run that is interrupted', async () => {
