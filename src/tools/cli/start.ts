@@ -9,11 +9,17 @@ import { showBadDeploy } from './tour/bad-deploy.ts'
 import { TourFabric } from './tour/fabric.ts'
 import { Tour } from './tour/tour.ts'
 
+/** Where the shell replaces itself with this process, npm passes on the terminal's Ctrl-C too. */
+const SAME_SIGNAL_MS = 500
+
 const fabric = new TourFabric()
 const stopping = new AbortController()
 const stopped = new Promise<void>((resolve) => {
+  let firstMs: number | undefined
   const onSignal = () => {
-    if (stopping.signal.aborted) process.exit(EXIT_FAILURE)
+    firstMs ??= performance.now()
+    if (performance.now() - firstMs > SAME_SIGNAL_MS) process.exit(EXIT_FAILURE)
+    if (stopping.signal.aborted) return
     stopping.abort()
     void fabric.stop().then(resolve)
   }

@@ -457,6 +457,8 @@ describe('npm start', () => {
       { TMPDIR: folder },
     )
     await tour.printed(/^MPREG_URL=ws:/m)
+    // One Ctrl-C can arrive twice. These signals differ, so that the kernel does not merge them.
+    tour.process.kill('SIGINT')
     tour.process.kill('SIGTERM')
     expect(await tour.finished).toMatchObject({ code: 0, stderr: '' })
     expect(readdirSync(folder).filter((name) => name.startsWith('mpreg-tour-'))).toEqual([])
