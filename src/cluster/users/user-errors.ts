@@ -94,9 +94,9 @@ export class UserErrors {
     if (!BUILTIN_CODES.includes(code)) return whole
     const shown = { code, message: this.text(message), details: this.#details(details) }
     if (SHARED_CODES.includes(code)) return { ...whole, ...shown }
-    const { is_temporary, missing_function, waits } = Object(explanation) as Fields
-    if ((is_temporary ?? missing_function ?? waits) === undefined) return shown
-    return { ...shown, explanation: { is_temporary, missing_function, waits } }
+    const { missing_function, waits } = Object(explanation) as Fields
+    if ((missing_function ?? waits) === undefined) return shown
+    return { ...shown, explanation: { missing_function, waits } }
   }
 
   /** Returns the text of an error, which may begin with its name, as a user may see it. */

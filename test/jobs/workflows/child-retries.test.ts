@@ -51,8 +51,8 @@ describe('the retry of a parent', () => {
     node.use({
       before({ fun }) {
         if (fun !== 'queue_job_retry' || ++asked !== 2) return
-        const why = 'its queue is being merged; ask again in a moment'
-        throw new JobNotYetRetryableError('workflow.order', 'o-1', why)
+        const why = 'its queue is being merged'
+        throw new JobNotYetRetryableError('workflow.order', 'o-1', why, 'in a moment')
       },
     })
     expect(await retry()).toBe('shipped')
@@ -80,8 +80,8 @@ describe('the retry of a parent', () => {
     other.use({
       before({ fun }) {
         if (fun !== 'queue_job_retry' || ++asked !== 1) return
-        const why = 'its queue is being merged; ask again in a moment'
-        throw new JobNotYetRetryableError('workflow.order', 'o-1', why)
+        const why = 'its queue is being merged'
+        throw new JobNotYetRetryableError('workflow.order', 'o-1', why, 'in a moment')
       },
     })
     await fabric.settle(parent.retry().then(() => parent.result()))

@@ -19,7 +19,6 @@ import {
   type JobState,
   type JobWaits,
   type QueueSendOptions,
-  RETRY_LATER,
   referenceText,
 } from '../../wire/index.ts'
 import { FailingHooks } from '../diagnosis/failing-hooks.ts'
@@ -383,11 +382,7 @@ export class NodeJobs {
     if (cause !== undefined && job.cause !== referenceText(cause)) return { retried: false }
     // Once the outcome has reached the other queue, a retry goes there.
     if (queue.moves?.isLeaving === true)
-      throw new JobNotYetRetryableError(
-        queue.name,
-        id,
-        `its queue is being merged; ${RETRY_LATER} in a moment`,
-      )
+      throw new JobNotYetRetryableError(queue.name, id, 'its queue is being merged', 'in a moment')
     if (job.message === undefined)
       throw new JobNotRetryableError(queue.name, id, 'its payload was not kept; submit a new job')
     const refusal = await retryRefusalOf(queue.jobs, id)
@@ -406,7 +401,8 @@ export class NodeJobs {
       throw new JobNotYetRetryableError(
         queue.name,
         id,
-        `its last handler is still running; ${RETRY_LATER} when that has ended`,
+        'its last handler is still running',
+        'when that has ended',
       )
     }
     await renewCancellation(queue, id)

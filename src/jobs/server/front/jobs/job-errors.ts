@@ -4,6 +4,7 @@
  */
 
 import { MpregError } from '../../../../core/wire/index.ts'
+import { RETRY_LATER } from '../../../wire/index.ts'
 import { isMessageId } from '../config.ts'
 
 /** The job is being moved to another queue or node, or waits for an operator to move it. */
@@ -44,8 +45,9 @@ export class JobNotRetryableError extends MpregError {
 
 /** A job cannot be retried yet. Callers get the same name and code as for a final refusal. */
 export class JobNotYetRetryableError extends JobNotRetryableError {
-  /** It is sent to the caller with the error. */
-  readonly explanation = { is_temporary: true }
+  constructor(queue: string, id: string, why: string, when: string) {
+    super(queue, id, `${why}; ${RETRY_LATER} ${when}`)
+  }
 }
 
 /** An argument of a job function is invalid. */
