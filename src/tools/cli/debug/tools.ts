@@ -97,7 +97,10 @@ function flagsOf(
   const flags = Object.entries(options).map(([name, option]) => {
     if (option.kind === 'switch') return [name, isOn(name, values)] as const
     if (option.kind !== 'list') return [name, values[name]] as const
-    const aliased = option.alias === undefined ? [] : (values[camelCase(option.alias)] ?? [])
+    const aliased =
+      option.alias === undefined
+        ? []
+        : (values[new Option(`--${option.alias}`).attributeName()] ?? [])
     return [name, [...((values[name] ?? []) as string[]), ...(aliased as string[])]] as const
   })
   return Object.fromEntries(flags) as Parameters<DebugTool['run']>[0]
@@ -142,8 +145,4 @@ function numberOf(text: string, isWhole: boolean): number {
     throw new InvalidArgumentError(`Expected a ${isWhole ? 'whole number' : 'number'}.`)
   }
   return number
-}
-
-function camelCase(name: string): string {
-  return name.replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase())
 }
