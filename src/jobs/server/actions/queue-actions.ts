@@ -270,7 +270,7 @@ export const queueActions = [
     confirm: true,
     input: { message_ids: ids('the messages') },
     preview: (queues, { input, name }) =>
-      `${messages(input.message_ids.length)} of ${queueOf(queues, name).name} ${input.message_ids.length === 1 ? 'is' : 'are'} deleted, unless a consumer has them by then`,
+      `At most ${messages(input.message_ids.length)} of ${queueOf(queues, name).name} ${input.message_ids.length === 1 ? 'is' : 'are'} deleted. An id is skipped unless its message is waiting by then`,
     async run(queues, { input, name }) {
       const removed = await queueOf(queues, name).operations.removeWaiting(input.message_ids)
       return {
