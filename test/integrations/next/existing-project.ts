@@ -18,6 +18,8 @@ const MANAGERS = {
   bun: { tool: 'bun@1.5.0', exec: 'bun run' },
 }
 const TYPES = { '@types/node': '26.6.13', '@types/react': '19.3.5', typescript: '7.1.2' }
+/** Next.js 15 calls the JavaScript API of the compiler, which TypeScript 7 lacks. */
+const TYPES_OF_15 = { ...TYPES, typescript: '5.9.3' }
 const LAYOUT = `export default function Layout({ children }: { children: React.ReactNode }) {
   return <html lang="en"><body>{children}</body></html>
 }`
@@ -106,7 +108,7 @@ function manifestOf(combination: Combination, tarball: string): object {
       'react-dom': '19.3.1',
       ...(isInWorkspace && { ui: 'workspace:*' }),
       ...(config.reactCompiler === true && { 'babel-plugin-react-compiler': '1.0.0' }),
-      ...(!isJavaScript && TYPES),
+      ...(!isJavaScript && (next.startsWith('15.') ? TYPES_OF_15 : TYPES)),
     },
   }
 }
