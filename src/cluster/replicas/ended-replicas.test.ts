@@ -14,3 +14,28 @@ it.each([
   await Promise.all([ended.keeperKnown, ended.settle({} as PostgresStorage, all)])
   expect(ended.hasOtherKeeper).toBe(hasOtherKeeper)
 })
+
+it.each([
+  { isMeasured: true, early: [] },
+  { isMeasured: false, early: ['forget'] },
+])(
+  'keeps an ended replica until its history can be archived: %j',
+  async ({ early, isMeasured }) => {
+    const ended = new EndedReplicas('own', {} as Settings, silentLog.scope('server'))
+    const done: string[] = []
+    const note = (what: string) => async () => void done.push(what)
+    const replicas = { keysOf() {}, forget: note('forget') }
+    const storage = { cluster: {}, replicas } as unknown as PostgresStorage
+    const all = [
+      { id: 'old', hasEnded: true, isMeasured: true, urls: [] },
+      { id: 'own', hasEnded: false, isMeasured },
+    ] as unknown as RegisteredReplica[]
+    await ended.settle(storage, all)
+    expect(done.splice(0)).toEqual(early)
+
+    const archive = { open: note('open'), add: note('add'), readWorkers: note('read'), close() {} }
+    ended.work = { archive, forgetOwn() {} }
+    await ended.settle(storage, all)
+    expect(done).toEqual(['open', 'add', 'forget'])
+  },
+)

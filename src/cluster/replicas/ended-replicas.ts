@@ -67,6 +67,9 @@ export class EndedReplicas {
     if (cluster === undefined) return
     const archive = this.work?.archive
     if (keeper?.id !== this.#ownId) return archive?.close()
+    // Monitoring starts after the first read of the registry. Deleting a replica before that would
+    // lose its history.
+    if (keeper.isMeasured && archive === undefined) return
     this.#isSettling = true
     try {
       await archive?.open(cluster.keys)
