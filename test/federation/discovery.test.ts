@@ -302,6 +302,7 @@ describe('a resolver', () => {
     const fabric = await fabricOf(1, () => ({
       discoveryResolverMode: true,
       discoveryTenantMode: true,
+      discoveryTenantAllowRequestOverride: true,
       discoveryPolicyEnabled: true,
       discoveryPolicyRules: [{ namespace: 'svc', visibility_tenants: ['t1'] }] as never,
     }))

@@ -640,10 +640,9 @@ const discovery = {
   ),
   discoveryPolicyRules: optional(list(namespaceRule), 'Who may announce and see which namespace.'),
   discoveryTenantMode: optional(boolean(), 'Assign connections to tenants.'),
-  discoveryTenantAllowRequestOverride: setting(
+  discoveryTenantAllowRequestOverride: optional(
     boolean(),
-    true,
-    'Let a request name its tenant if its connection has none.',
+    'Let a request name its tenant if its connection has none. Any such client can then see the entries of every tenant.',
   ),
   discoveryTenantDefaultId: optional(nullable(text()), 'Tenant for connections that have none.'),
   discoveryTenantHeader: optional(

@@ -205,7 +205,6 @@ describe('discovery', () => {
       discoveryPolicyEnabled: true,
       discoveryPolicyRules: [{ namespace: 'svc', visibility_tenants: ['t1'] }],
       discoveryTenantMode: true,
-      discoveryTenantAllowRequestOverride: false,
       discoveryTenantCredentials: [{ tenantId: 't1', token: 'tok' }],
     })
     node.register('svc.one', () => 1)
@@ -221,6 +220,19 @@ describe('discovery', () => {
     expect(names(await t1.ask('rpc_list', { namespace: 'svc' }))).toEqual(['svc.one'])
     expect(names(await other.ask('rpc_list'))).not.toContain('svc.one')
     await Promise.all([t1.close(), other.close()])
+  })
+
+  it('shows a client without a tenant nothing of the tenant that it claims to be', async () => {
+    const node = await start({
+      discoveryPolicyEnabled: true,
+      discoveryPolicyRules: [{ namespace: 'svc', visibility_tenants: ['t1'] }],
+      discoveryTenantMode: true,
+    })
+    node.register('svc.one', () => 1)
+    const { ask, close } = await asking(node)
+    const claim = { entry_type: 'functions', namespace: 'svc', viewer_tenant_id: 't1' }
+    expect(names(await ask('catalog_query', claim))).toEqual([])
+    await close()
   })
 
   it('refuses and audits the third query if the limit is two', async () => {

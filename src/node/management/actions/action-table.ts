@@ -4,7 +4,8 @@
  */
 import { type Static, type TObject, type TSchema, Type } from 'typebox'
 import type { ActionDefinition, ActionSubject } from '../../../cluster/contract/index.ts'
-import { nearestName, shellCommand } from '../../../core/telemetry/index.ts'
+import { SettingsError } from '../../../core/settings/index.ts'
+import { didYouMean, nearestName, shellCommand } from '../../../core/telemetry/index.ts'
 import {
   type ActionCall,
   actionRequest,
@@ -44,12 +45,11 @@ const REASON_TO_FILL_IN = 'WHY'
 export class ActionTable {
   /** All actions except those that the settings disable. */
   readonly all: readonly ListedAction[]
-  /** Names that the settings disable but that match no action. */
-  readonly unknownNames: readonly string[]
   readonly #off: ReadonlySet<string>
 
   /**
    * @param off The disabled actions, either individually (`queue.purge`) or by subject (`queue`).
+   * @throws {SettingsError} If one of them does not exist, because the intended one would stay on.
    */
   constructor(sources: readonly ActionSource[], off: readonly string[]) {
     const subjects = Object.assign({}, ...sources.map((source) => source.subjects))
@@ -61,7 +61,13 @@ export class ActionTable {
       subject,
       `${subject}.${name}`,
     ])
-    this.unknownNames = off.filter((name) => !names.includes(name))
+    const unknown = off.find((name) => !names.includes(name))
+    if (unknown !== undefined) {
+      const message = `there is no action '${unknown}'${didYouMean(unknown, names)}`
+      throw new SettingsError([
+        { code: 'settings_bad_value', key: 'mgmt_disabled_actions', message },
+      ])
+    }
     this.all = declared.filter(({ definition }) => !this.isOff(definition))
   }
 

@@ -51,10 +51,6 @@ export function createOwnActions(deps: OwnActionsDeps): OwnActions {
   const { env, settings } = host
   const { clusterId } = settings
   const table = new ActionTable(sourcesOf(deps), settings.mgmtDisabledActions)
-  for (const unknown of table.unknownNames)
-    env.log
-      .scope('fabric.monitoring')
-      .warn(`mgmt_disabled_actions: there is no action ${unknown}; mpreg act lists all`)
   const targets = new ActionTargets({
     nodeId,
     clusterId,

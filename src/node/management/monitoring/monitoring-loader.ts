@@ -80,7 +80,7 @@ export class MonitoringLoader {
 
   /** Rejects with `MonitorListenError` if the server cannot listen. */
   async start(): Promise<void> {
-    const { env, machine, release, storage } = this.#deps.running.host
+    const { env, machine, release, settings, storage } = this.#deps.running.host
     const opened = storage.open()
     await this.#work.start(opened?.isDurable === true ? opened.keys : undefined)
     this.#keeper.start()
@@ -95,7 +95,10 @@ export class MonitoringLoader {
       const run = [this.#deps.node.version, release, this.#work.chosenSettings]
       this.#cleanStop = new CleanStop(env, lasting.keys, run)
     }
-    if (mayWait && (await this.#cleanStop?.take()) !== false && this.#crash === undefined) {
+    // The second stage checks the names of disabled actions, and a mistake there must fail the
+    // start.
+    const isNeeded = this.#crash !== undefined || settings.mgmtDisabledActions.length > 0
+    if (mayWait && (await this.#cleanStop?.take()) !== false && !isNeeded) {
       const load = () => this.#loadInBackground()
       this.#isLate = true
       this.#probe.start()
