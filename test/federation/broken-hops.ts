@@ -55,7 +55,7 @@ export async function breakOneHop(seed: number) {
     expired: { fabricRouteTtlSeconds: 2 + below(3) },
     not_exported: { fabricRouteExportPolicy: policy },
     filtered: { fabricRoutePolicy: policy },
-    unsigned: { fabricRouteSecurityConfig: { requireSignatures: true, allowUnsigned: false } },
+    unsigned: { fabricRouteSecurityConfig: { requireSignatures: true, allowEmbeddedKeys: true } },
     out_of_hops: { fabricRoutingMaxHops: 1 },
     routing_off: { fabricRoutingEnabled: false },
   }[fault]

@@ -224,7 +224,7 @@ describe('the doctor', () => {
     [
       'unsigned',
       'a',
-      { fabricRouteSecurityConfig: { requireSignatures: true, allowUnsigned: false } },
+      { fabricRouteSecurityConfig: { requireSignatures: true, allowEmbeddedKeys: true } },
       'fabric_route_signer',
     ],
     ['out_of_hops', 'a', { fabricRoutingMaxHops: 2 }, 'fabric_routing_max_hops'],

@@ -312,7 +312,7 @@ describe('settings from a file', () => {
       fabricRouteSecurityConfig: {
         requireSignatures: true,
         allowUnsigned: false,
-        allowEmbeddedKeys: true,
+        allowEmbeddedKeys: false,
       },
       fabricRouteSigner: { privateKey: 'ab'.repeat(32) },
       fabricRouteKeyRegistry: {

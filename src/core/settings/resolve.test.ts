@@ -241,7 +241,10 @@ describe('normalisation', () => {
 
   it('accepts a function as a key provider', () => {
     const refresh = () => {}
-    const { fabricRouteKeyProvider } = settingsOf({ fabricRouteKeyProvider: refresh })
+    const { fabricRouteKeyProvider } = settingsOf({
+      fabricRouteKeyRegistry: { clusters: {} },
+      fabricRouteKeyProvider: refresh,
+    })
     expect(fabricRouteKeyProvider?.refresh).toBe(refresh)
     expect(problemsOf({ fabricRouteKeyProvider: 'x' })).toEqual([
       'fabricRouteKeyProvider: expected an object with the method refresh, got the string "x"',

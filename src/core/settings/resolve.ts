@@ -12,7 +12,12 @@ import { withEnvironmentDefaults } from './environment.ts'
 import { strictIsolation } from './federation-structures.ts'
 import { type AnySetting, checkFields, isObject, showFields } from './kinds.ts'
 import { camelCase, keyIn, Place, snakeCase } from './report.ts'
-import { checkAreaPolicy, checkKeyRegistry, securityWarnings } from './routing-rules.ts'
+import {
+  checkAreaPolicy,
+  checkKeyRegistry,
+  checkKeySources,
+  securityWarnings,
+} from './routing-rules.ts'
 import {
   type FederationConfig,
   type Settings,
@@ -171,24 +176,14 @@ function checkFederationDemands(
 }
 
 function checkRouting(checked: Settings, place: Place): void {
-  const {
-    fabricLinkStateArea,
-    fabricLinkStateAreaPolicy,
-    fabricRouteKeyFile,
-    fabricRouteKeyProvider,
-    fabricRouteKeyRegistry,
-  } = checked
+  const { fabricLinkStateArea, fabricLinkStateAreaPolicy, fabricRouteKeyRegistry } = checked
   checkAreaPolicy(
     fabricLinkStateAreaPolicy,
     fabricLinkStateArea,
     place.setting('fabricLinkStateAreaPolicy'),
   )
   checkKeyRegistry(fabricRouteKeyRegistry, place.setting('fabricRouteKeyRegistry'))
-  if (fabricRouteKeyFile !== null && fabricRouteKeyProvider !== null) {
-    place
-      .setting('fabricRouteKeyFile')
-      .badValue(`cannot be given together with ${keyIn(place, 'fabricRouteKeyProvider')}`)
-  }
+  checkKeySources(checked, place)
   for (const { key, warning } of securityWarnings(checked, (name) => keyIn(place, name)))
     place.setting(key).warn(warning)
 }

@@ -15,6 +15,7 @@ import {
   optional,
   plugin,
   record,
+  refine,
   required,
   seconds,
   secret,
@@ -84,20 +85,26 @@ export const routeStability = object({
   ),
 })
 
-export const routeSecurity = object({
-  requireSignatures: optional(boolean(), 'Reject unsigned announcements.'),
-  allowUnsigned: setting(
-    boolean(),
-    true,
-    'Accept unsigned announcements. This is ignored if signatures are required.',
-  ),
-  signatureAlgorithm: setting(oneOf(['ed25519']), 'ed25519', 'Algorithm of signatures.'),
-  allowEmbeddedKeys: setting(
-    boolean(),
-    true,
-    'Verify with the key inside the message when no key of the cluster is known.',
-  ),
-})
+export const routeSecurity = refine(
+  object({
+    requireSignatures: optional(boolean(), 'Reject unsigned announcements.'),
+    allowUnsigned: setting(
+      boolean(),
+      true,
+      'Accept unsigned announcements. This is ignored if signatures are required.',
+    ),
+    signatureAlgorithm: setting(oneOf(['ed25519']), 'ed25519', 'Algorithm of signatures.'),
+    allowEmbeddedKeys: optional(
+      nullable(boolean()),
+      'Verify with the key inside the message when no key of the cluster is known, which does not prove who sent it. By default, that is allowed only if unsigned announcements are.',
+    ),
+  }),
+  (config) => ({
+    ...config,
+    allowEmbeddedKeys:
+      config.allowEmbeddedKeys ?? (config.allowUnsigned && !config.requireSignatures),
+  }),
+)
 
 export const routeSigner = object({
   privateKey: required(

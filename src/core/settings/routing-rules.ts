@@ -1,6 +1,6 @@
 /** Checks for routing settings whose values are valid individually but inconsistent together. */
 import { nearestName } from '../telemetry/index.ts'
-import { type Place, quote } from './report.ts'
+import { keyIn, type Place, quote } from './report.ts'
 import type { Settings } from './schema.ts'
 
 type AreaPolicySetting = NonNullable<Settings['fabricLinkStateAreaPolicy']>
@@ -138,14 +138,7 @@ export function securityWarnings(
   settings: Settings,
   nameOf: (key: keyof Settings) => string,
 ): SecurityWarning[] {
-  const {
-    fabricRouteKeyFile,
-    fabricRouteKeyProvider,
-    fabricRouteKeyRegistry,
-    fabricRouteSecurityConfig,
-    fabricRouteSigner,
-  } = settings
-  const hasRegistry = fabricRouteKeyRegistry !== null || fabricRouteKeyFile !== null
+  const { fabricRouteSecurityConfig, fabricRouteSigner } = settings
   const warnings: SecurityWarning[] = []
   if (fabricRouteSecurityConfig?.requireSignatures === true && fabricRouteSigner === null) {
     const warning = `signatures are required, but without ${nameOf('fabricRouteSigner')} this node cannot sign its announcements`
@@ -158,15 +151,28 @@ export function securityWarnings(
     const warning = `${nameOf('fabricLinkStateMode')} is on, but link-state updates are not signed: signatures are required only for path-vector routes`
     warnings.push({ key: 'fabricRouteSecurityConfig', warning })
   }
-  if (fabricRouteSecurityConfig?.allowEmbeddedKeys === false && !hasRegistry) {
-    const warning = `without ${nameOf('fabricRouteKeyRegistry')} no key is ever known, so every signed announcement is refused`
-    warnings.push({ key: 'fabricRouteSecurityConfig', warning })
-  }
-  if (fabricRouteKeyProvider !== null && !hasRegistry) {
-    warnings.push({
-      key: 'fabricRouteKeyProvider',
-      warning: `is never called without ${nameOf('fabricRouteKeyRegistry')}`,
-    })
-  }
   return warnings
+}
+
+/**
+ * Refuses settings that need the public keys of other clusters, if there is no registry for them.
+ */
+export function checkKeySources(settings: Settings, place: Place): void {
+  const { fabricRouteKeyFile, fabricRouteKeyProvider, fabricRouteSecurityConfig } = settings
+  if (fabricRouteKeyFile !== null && fabricRouteKeyProvider !== null) {
+    place
+      .setting('fabricRouteKeyFile')
+      .badValue(`cannot be given together with ${keyIn(place, 'fabricRouteKeyProvider')}`)
+  }
+  if (settings.fabricRouteKeyRegistry !== null || fabricRouteKeyFile !== null) return
+  const registry = keyIn(place, 'fabricRouteKeyRegistry')
+  if (fabricRouteSecurityConfig?.allowEmbeddedKeys === false) {
+    place
+      .setting('fabricRouteSecurityConfig')
+      .badValue(
+        `would refuse every announcement, because no key is known: list the keys of other clusters in ${registry}, or turn on ${keyIn(place, 'allowEmbeddedKeys')} to accept any key`,
+      )
+  }
+  if (fabricRouteKeyProvider !== null)
+    place.setting('fabricRouteKeyProvider').badValue(`is never called without ${registry}`)
 }

@@ -453,16 +453,28 @@ describe('misleading settings', () => {
   const warningsOf = (input: Parameters<typeof resolveSettings>[0]) =>
     resolveSettings(input).warnings
 
+  it.for([{ requireSignatures: true }, { allowUnsigned: false }, { allowEmbeddedKeys: false }])(
+    'are refused if %o could never know a key',
+    (fabricRouteSecurityConfig) => {
+      expect(() => resolveSettings({ fabricRouteSecurityConfig })).toThrow(
+        /^fabricRouteSecurityConfig: .*fabricRouteKeyRegistry.*allowEmbeddedKeys/,
+      )
+    },
+  )
+
+  it('are refused if a provider of keys would never be called', () => {
+    expect(() => resolveSettings({ fabricRouteKeyProvider: () => {} })).toThrow(
+      'fabricRouteKeyProvider: is never called without fabricRouteKeyRegistry',
+    )
+  })
+
   it('cause a warning', () => {
     expect(
       warningsOf({
-        fabricRouteSecurityConfig: { requireSignatures: true, allowEmbeddedKeys: false },
-        fabricRouteKeyProvider: () => {},
+        fabricRouteSecurityConfig: { requireSignatures: true, allowEmbeddedKeys: true },
       }),
     ).toEqual([
       'fabricRouteSecurityConfig: signatures are required, but without fabricRouteSigner this node cannot sign its announcements',
-      'fabricRouteSecurityConfig: without fabricRouteKeyRegistry no key is ever known, so every signed announcement is refused',
-      'fabricRouteKeyProvider: is never called without fabricRouteKeyRegistry',
     ])
     const sound = {
       fabricRouteSecurityConfig: { requireSignatures: true, allowEmbeddedKeys: false },
