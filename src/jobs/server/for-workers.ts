@@ -173,6 +173,7 @@ export class WorkerQueues {
         if (init.declared?.get(queue) === stamp() && this.#access.isListed(queue))
           return { status: 'unchanged', changes: {}, ...this.#access.here(), ...mark() }
         const answer = await this.#declare(queue, config ?? {})
+        if (mark()) await queues.requireEncryption(EVENTS_QUEUE)
         if (answer.status !== 'deferred') init.declared?.set(queue, stamp())
         return { ...answer, ...mark() }
       }),
@@ -236,6 +237,7 @@ export class WorkerQueues {
   /** Creates a queue with the default options, unless it exists. */
   async create(name: string): Promise<void> {
     if (!this.#access.isListed(name)) await this.#access.create(name)
+    await this.#queues.requireEncryption(name)
   }
 
   /**
@@ -303,7 +305,8 @@ export class WorkerQueues {
     const known = queues.get(name)?.config
     // Until the swap, another deployment was free to change the options that the list has.
     if (known !== undefined && this.#isJustLoaded && !this.deployments.hasSwapped) {
-      const wanted = updatedConfig(name, withDeclaredDefaults(given, known), known)
+      const declared = this.#catalog.open.withEncryptionDefault(given, known)
+      const wanted = updatedConfig(name, withDeclaredDefaults(declared, known), known)
       if (isUnchanged(changesBetween(known, wanted)))
         return { status: 'unchanged', changes: {}, ...here }
     }

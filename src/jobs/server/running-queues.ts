@@ -120,6 +120,8 @@ export class RunningQueues implements System<QueueApi, QueueSystemSnapshot>, Dec
     const storage = this.host.storage()
     if (storage?.passive) await this.#served?.startPassive(storage as PostgresQueueStorage)
     else this.#served?.start()
+    const requiring = storage?.passive ? undefined : this.#served?.requireEncryption()
+    if (requiring !== undefined) await requiring
     this.fabric = joined.fabric
     const declaring = this.standing.start(joined.fabric)
     if (declaring !== undefined) await declaring
@@ -155,6 +157,7 @@ export class RunningQueues implements System<QueueApi, QueueSystemSnapshot>, Dec
     }
     host.turnedOn(this)
     await joined?.absent.restore()
+    if (joined !== undefined && !host.isPassive) await served.requireEncryption()
     return served
   }
 

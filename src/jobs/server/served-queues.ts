@@ -34,6 +34,7 @@ import { queueFunctions } from './functions/queue-functions.ts'
 import type { NodeJobs } from './jobs/node-jobs.ts'
 import { StoredWaits } from './jobs/stored-waits.ts'
 import type { NodeLimits } from './limits/node-limits.ts'
+import { requireEncryptionOfAll } from './registry/encryption-default.ts'
 import type { LocalCatalog } from './registry/local-catalog.ts'
 import { QueueRegistry } from './registry/queue-registry.ts'
 import { FabricQueues } from './remote/fabric-queues.ts'
@@ -224,6 +225,10 @@ export class ServedQueues implements QueueApi {
       placeOf: (caller) => this.#placeOf(caller),
       looked: (queue) => this.offers.review(queue),
     })
+  }
+
+  requireEncryption(): Promise<unknown> | undefined {
+    return requireEncryptionOfAll(this.#host.env, this.registry)
   }
 
   /** Starts a passive node, and resolves once it has the facts. Rejects with `StorageError`. */

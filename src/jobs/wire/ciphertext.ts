@@ -33,7 +33,8 @@ export const ENCRYPTION_REMEDIES: Readonly<Record<EncryptionFault, string>> = {
   key_wrong:
     'The sender has encrypted it with another secret of the same id. Correct the process whose secret has changed, and give a new secret a new id',
   value_changed: 'Find out who has written to the storage, and restore or erase that data',
-  key_required: 'Give that process the option encryption, with a current key',
+  key_required:
+    'Give that process the option encryption, with a current key. To accept unencrypted work, declare the queue with requireEncryption: false',
   value_plain:
     'Find out who has written to the storage, and restore or erase that data. To accept it, set requireEncryption to false',
 }
@@ -48,7 +49,7 @@ export function encryptionFaultText(fault: EncryptionFault, keyId: string): stri
     case 'key_wrong':
       return `has the wrong secret for the encryption key '${keyId}'`
     case 'key_required':
-      return 'has no current encryption key, which requireEncryption demands'
+      return 'has no current encryption key, and the queue requires encryption'
     case 'value_plain':
       return 'refuses an unencrypted value in a job that requires encryption'
     case 'value_changed':

@@ -97,7 +97,8 @@ export interface QueueConfig {
   readonly consumer_interval_seconds?: number | null | undefined
   /**
    * If true, a process without a current encryption key cannot add work to the queue, and the jobs
-   * that are sent from now on accept no unencrypted record.
+   * that are sent from now on accept no unencrypted record. A process with a current key sets it
+   * for its queues, unless it has been set to false.
    */
   readonly require_encryption?: boolean | undefined
   /** The triggers of a workflow, as JSON. `workflow()` sets this from its options. */

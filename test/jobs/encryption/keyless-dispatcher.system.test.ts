@@ -98,6 +98,8 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
     } finally {
       vi.useRealTimers()
     }
+    for (const queue of ['mpreg.events', 'workflow.welcome'])
+      await node.declareQueue(queue, { requireEncryption: false })
     await node.events.send('user.created', 'plain')
     await vi.waitFor(async () => {
       const { jobs } = await node.jobs.list('workflow.welcome', { state: 'waiting' })

@@ -37,6 +37,7 @@ describe.runIf(isPostgresNeeded)('requireEncryption', () => {
       const { start } = nodesOn(settings)
       const first = await start(withKeys('k1'))
       await serve(first).ready
+      await first.declareQueue('workflow.ask', { requireEncryption: false })
       await startWaiting(first, 'mixed')
       await first.stop()
 

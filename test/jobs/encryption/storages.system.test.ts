@@ -77,7 +77,7 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
     it('keeps messages in order and with their attempts while a node has no keys', async () => {
       const { logs, start } = nodesOn(storage())
       const first = await start(withKeys('k1'))
-      await first.declareQueue('mails', { maxRetries: 0 })
+      await first.declareQueue('mails', { maxRetries: 0, requireEncryption: false })
       for (const at of [1, 2]) await first.send('mails', at, { orderKey: 'a' })
       await first.stop()
       const seen: unknown[] = []

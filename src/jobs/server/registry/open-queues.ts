@@ -38,6 +38,7 @@ export class OpenQueues {
   readonly routes: TopicRoutes
   readonly #env: Env
   readonly #log: LogScope
+  readonly #encrypts: boolean
   readonly #queues = new Map<string, Queue>()
   readonly #observers = new Set<QueuesObserver>()
   /** The counts of deleted queues, kept so that the totals never decrease. */
@@ -49,6 +50,7 @@ export class OpenQueues {
     const { env, exchange, observer } = deps
     this.config = config
     this.#env = env
+    this.#encrypts = deps.keyring?.current !== undefined
     this.#log = env.log.scope('queue.manager')
     this.routes = new TopicRoutes({
       env,
@@ -102,7 +104,13 @@ export class OpenQueues {
    */
   configOf(name: string, given: Partial<QueueConfig>): QueueConfig {
     checkName(name)
-    return queueConfig(name, given, this.config.queue)
+    return queueConfig(name, this.withEncryptionDefault(given), this.config.queue)
+  }
+
+  /** Returns `given` itself, unless the default of encryption-default.ts applies. */
+  withEncryptionDefault(given: Partial<QueueConfig>, current?: QueueConfig): Partial<QueueConfig> {
+    const isChosen = (given.require_encryption ?? current?.require_encryption) !== undefined
+    return this.#encrypts && !isChosen ? { ...given, require_encryption: true } : given
   }
 
   /** Returns whether the node may have another queue, and logs a warning if it may not. */

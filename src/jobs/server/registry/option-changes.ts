@@ -47,8 +47,12 @@ export function updatedConfig(
 export function changesBetween(before: QueueConfig, after: QueueConfig): QueueOptionChanges {
   const options = Object.keys(after) as (keyof QueueConfig)[]
   const changed = options.filter((option) => (before[option] ?? null) !== (after[option] ?? null))
-  // An option that is off is either absent, null or false.
-  const real = changed.filter((option) => before[option] !== undefined || after[option] !== false)
+  // An option that is off is either absent, null or false. Only the default of
+  // `require_encryption` depends on the process, so that its `false` must be stored.
+  const real = changed.filter(
+    (option) =>
+      before[option] !== undefined || after[option] !== false || option === 'require_encryption',
+  )
   return Object.fromEntries(
     real.map((option) => [option, { from: before[option] ?? null, to: after[option] }]),
   )

@@ -145,7 +145,14 @@ export class QueueRegistry {
    *   at the same moment.
    */
   async update(name: string, given: OptionsToSet): Promise<QueueOptionChanges | undefined> {
-    return this.#catalog.update(name, given)
+    return this.#catalog.update(name, (now) => this.#open.withEncryptionDefault(given(now), now))
+  }
+
+  /** Applies the default of encryption-default.ts. Returns undefined if that changes nothing. */
+  requireEncryption(name: string): Promise<unknown> | undefined {
+    const config = this.get(name)?.config
+    const isDue = config && this.#open.withEncryptionDefault({}, config).require_encryption
+    return isDue ? this.update(name, () => ({})) : undefined
   }
 
   /** Deletes a queue with its messages, routes and schedules. Resolves with whether it existed. */
