@@ -29,6 +29,7 @@ describe('clusters that use hubs', () => {
         clusterId: CLUSTERS[index] as string,
         // Nodes of the same cluster find each other in the usual way.
         peers: index === 5 ? [url(4)] : [],
+        federationConfig: { federationMode: 'permissive_bridging' },
         fabricHubs: HUBS,
         enableDefaultQueue: index === OSLO || index === BONN,
       }),
@@ -226,6 +227,7 @@ describe('clusters that use hubs', () => {
           : {
               clusterId: ['h0', 'h1', 'oslo'][index] as string,
               peers: [],
+              federationConfig: { federationMode: 'permissive_bridging' },
               fabricHubs: HUBS.slice(0, 2),
             },
     })
@@ -244,6 +246,7 @@ describe('clusters that use hubs', () => {
       settings: (index) => ({
         clusterId: index === 4 ? 'oslo' : 'core',
         peers: index === 3 ? [url(0)] : [],
+        federationConfig: { federationMode: 'permissive_bridging' },
         fabricHubs: HUBS,
       }),
     })

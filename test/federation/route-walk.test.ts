@@ -84,7 +84,12 @@ describe('the walk of a route', () => {
       nodes: 3,
       seed: 1,
       monitored: true,
-      settings: (index) => ({ clusterId: `c${index}`, peers: [], fabricHubs: ['ws://n0:7000'] }),
+      settings: (index) => ({
+        clusterId: `c${index}`,
+        peers: [],
+        federationConfig: { federationMode: 'permissive_bridging' },
+        fabricHubs: ['ws://n0:7000'],
+      }),
     })
     const explain = () => fabric.settle(fabric.node(1).explain.ask('route', 'c2'))
     await fabric.advance(15_000)

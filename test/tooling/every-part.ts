@@ -26,7 +26,7 @@ const settings = {
   persistenceConfig: { mode: 'sqlite', dataDir },
 } as const
 
-const node = await createNode(settings)
+const node = await createNode({ ...settings, anonymousAccess: 'web' })
 await node.start()
 const other = await createNode({ port: 0, logLevel: 'CRITICAL', peers: [node.url] })
 node.register('add', (a: number, b: number) => a + b)

@@ -5,8 +5,9 @@
  * knows the name of a function or queue can use it. Start reading at visibility.ts, then policy.ts.
  */
 export { Access, type AccessOptions } from './access.ts'
+export { anonymousRule, isAnonymousGranted } from './anonymous-access.ts'
 export { createAuditTrail } from './audit.ts'
-export { isCredentialRequired } from './credentials.ts'
+export { hasTokens, isCredentialRequired } from './credentials.ts'
 export {
   exportDenial,
   governedNames,

@@ -1,6 +1,6 @@
 /**
  * The network of a node with `database_url`. It hands over a connection between replicas only after
- * the challenge, and it refuses clients on other hosts that present no credential.
+ * the challenge.
  */
 import { isSameNodeUrl } from '../../core/base/index.ts'
 import type { Settings } from '../../core/settings/index.ts'
@@ -18,7 +18,6 @@ import {
   type Network,
   type RemoteIdentity,
   TransportConnectionError,
-  TrustedProxies,
 } from '../../core/transport/index.ts'
 import { type Challenge, claimIn } from './challenge.ts'
 
@@ -31,7 +30,7 @@ export interface ReplicaNetworkDeps {
   readonly network: Network
   readonly settings: Pick<
     Settings,
-    'peerApiKey' | 'peerAuthToken' | 'tlsRequireClientCert' | 'trustedProxies'
+    'anonymousAccess' | 'peerApiKey' | 'peerAuthToken' | 'tlsRequireClientCert'
   >
   readonly registry: Registry
   readonly challenge: Challenge
@@ -47,22 +46,14 @@ const WRONG_KEY: AccessRefused = {
   reason:
     'The replica has not answered its challenge with the key that it has registered: check that both have the same database and cluster_id',
 }
-const REMOTE_CLIENT: AccessRefused = {
-  status: 401,
-  reason: 'Credential required: a node with database_url admits other hosts only with auth_tokens',
-}
-/** Other loopback addresses are not local: Istio forwards remote connections from 127.0.0.6. */
-const LOCAL_ADDRESS = /^(?:::1|(?:::ffff:)?127\.0\.0\.1)$/
 
 export class ReplicaNetwork implements Network {
   readonly #deps: ReplicaNetworkDeps
-  readonly #proxies: TrustedProxies
   /** The claims of admitted handshakes. Their connections still have to pass the challenge. */
   readonly #claims = new WeakMap<RemoteIdentity, Parameters<Challenge['answer']>[1]>()
 
   constructor(deps: ReplicaNetworkDeps) {
     this.#deps = deps
-    this.#proxies = new TrustedProxies(deps.settings.trustedProxies)
   }
 
   listen(options: ListenOptions, accept: (connection: Connection) => void): Promise<Listener> {
@@ -89,9 +80,9 @@ export class ReplicaNetwork implements Network {
         (id) => registry.find((replica) => replica.id === id && isThere(replica)),
       )
     // A node trusts the nodes that it dials, and any host may have inherited a replica's address.
-    const { peerApiKey, peerAuthToken, tlsRequireClientCert } = settings
-    if (peerAuthToken !== null || peerApiKey !== null || tlsRequireClientCert)
-      return network.dial(url, options)
+    const { anonymousAccess, peerApiKey, peerAuthToken, tlsRequireClientCert } = settings
+    const hasCredential = peerAuthToken !== null || peerApiKey !== null || tlsRequireClientCert
+    if (hasCredential || anonymousAccess.includes('nodes')) return network.dial(url, options)
     await this.#probe(url, options)
     throw new TransportConnectionError(
       `no replica has registered ${url} in the database. To link with other nodes, set peer_auth_token`,
@@ -116,10 +107,8 @@ export class ReplicaNetwork implements Network {
     return {
       ...(access.credentialsRequired === true && { credentialsRequired: true }),
       proxies: access.proxies,
-      check: (request) => this.#asClient(access.check(request), request),
-      checkSigned: (request) =>
-        this.#checkClaim(request) ??
-        access.checkSigned?.(request)?.then((found) => this.#asClient(found, request)),
+      check: (request) => access.check(request),
+      checkSigned: (request) => this.#checkClaim(request) ?? access.checkSigned?.(request),
     }
   }
 
@@ -135,21 +124,6 @@ export class ReplicaNetwork implements Network {
         this.#claims.set(identity, { ...claim, publicKey: replica.publicKey })
         return identity
       })
-  }
-
-  /** Only the credentials of nodes and client certificates still admit a node. */
-  #asClient(found: RemoteIdentity | AccessRefused, request: AccessRequest) {
-    if ('status' in found || found.role === 'node' || found.method === 'client-cert') return found
-    if (found.method === 'none' && !this.#isLocal(request))
-      return this.#refuse(REMOTE_CLIENT, request)
-    return { ...found, role: 'client' as const }
-  }
-
-  #isLocal({ headers, remoteAddress }: AccessRequest): boolean {
-    return (
-      LOCAL_ADDRESS.test(remoteAddress) &&
-      !this.#proxies.visitorOf({ remoteAddress }, headers).isProxied
-    )
   }
 
   #refuse(refused: AccessRefused, request: AccessRequest): AccessRefused {

@@ -7,7 +7,7 @@ it('an inherited object property name is not treated as a token name with rights
   const name = 'constructor'
   const token = { id: '1', name, role: 'reader', issuedAt: 0, expiresAt: 1 } as const
   const tokens = { areAccepted: true, read: async () => token } as unknown as NodeTokens
-  const read = signedTokenReader({ tokenRights: {} }, tokens, true)
+  const read = signedTokenReader({ tokenRights: {} }, tokens)
   expect(await read?.('eyJ')).toEqual({ reason: expect.stringContaining('token_rights') })
 })
 

@@ -15,8 +15,6 @@ const CHECK_MS = 10_000
 export function signedTokenReader(
   { tokenRights }: Pick<Settings, 'tokenRights'>,
   tokens: NodeTokens,
-  /** True if connections without a credential are refused. */
-  asksForCredentials: boolean,
 ): AccessOptions['readSigned'] {
   if (!tokens.areAccepted) return undefined
   const listed = fabricLimits(tokenRights)
@@ -25,7 +23,7 @@ export function signedTokenReader(
     if (token === undefined) return undefined
     if ('refusal' in token) return { reason: token.refusal }
     const { expiresAt, id, name, role } = token
-    if (asksForCredentials && role !== 'admin' && !Object.hasOwn(listed, name))
+    if (role !== 'admin' && !Object.hasOwn(listed, name))
       return {
         reason: `${name} may use only the dashboard and its API: list further rights in token_rights.${name}`,
       }

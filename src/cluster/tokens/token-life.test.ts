@@ -229,16 +229,15 @@ describe('a connection with a signed token', () => {
   const limited = { anna: { role: null, call: ['f'], publish: [], subscribe: [] } }
 
   it.each([
-    ['reader', {}, true, false],
-    ['reader', {}, false, true],
-    ['reader', limited, true, true],
-    ['admin', {}, true, true],
+    ['reader', {}, false],
+    ['reader', limited, true],
+    ['admin', {}, true],
   ] as const)(
-    'of a %s with the rights %j, where credentials are required (%s), is admitted: %s',
-    async (role, tokenRights, asksForCredentials, isAdmitted) => {
+    'of a %s with the rights %j is admitted: %s',
+    async (role, tokenRights, isAdmitted) => {
       const { tokens } = await start()
       const { text, token } = await tokens.create({ ...wanted, role })
-      const read = signedTokenReader({ tokenRights }, tokens, asksForCredentials)
+      const read = signedTokenReader({ tokenRights }, tokens)
       const admitted = { method: 'bearer', name: 'anna', role: 'client' }
       expect(await read?.(text)).toEqual(
         isAdmitted
@@ -271,7 +270,7 @@ describe('a connection with a signed token', () => {
   it('costs a node without keys no check and no timer', async () => {
     const { env, tokens } = await start({ tokenKeyFiles: [], peers: ['a'] })
     endWithTokens(env.timers, tokens, () => [])
-    expect(signedTokenReader({ tokenRights: {} }, tokens, true)).toBeUndefined()
+    expect(signedTokenReader({ tokenRights: {} }, tokens)).toBeUndefined()
     expect(env.pendingTimers).toBe(0)
   })
 })

@@ -40,8 +40,7 @@ export class UserAccess implements AccessPolicy {
 
   /** Only TCP uses this check, and TCP carries no login. */
   check(request: AccessRequest): Decision {
-    const found = this.#credentials.check(request)
-    return isNobody(found) ? REFUSED_CREDENTIAL : found
+    return this.#credentials.check({ ...request, mayBeUser: true })
   }
 
   async checkSigned(request: AccessRequest): Promise<Decision> {
@@ -54,7 +53,7 @@ export class UserAccess implements AccessPolicy {
   async identify(request: AccessRequest): Promise<Decision> {
     const asked = { ...request, mayBeUser: true }
     const found = await (this.#credentials.checkSigned?.(asked) ?? this.#credentials.check(asked))
-    if (!isNobody(found)) return found
+    if (found !== REFUSED_CREDENTIAL) return found
     const login = await this.#users.logIn(this.#logins, loginIn(request, this.#origins))
     return 'status' in login
       ? login
@@ -65,9 +64,4 @@ export class UserAccess implements AccessPolicy {
 /** Returns the login behind an identity, or undefined if it is not that of a user. */
 export function loginOf({ login }: RemoteIdentity): AdmittedLogin | undefined {
   return login as AdmittedLogin | undefined
-}
-
-/** Returns whether the origin was accepted, but no credential of the settings was presented. */
-function isNobody(found: Decision): boolean {
-  return 'status' in found ? found === REFUSED_CREDENTIAL : found.method === 'none'
 }

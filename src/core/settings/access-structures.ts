@@ -134,11 +134,10 @@ export const tokenRight: typeof tokenRightFields = {
     if (right === undefined || right.role === null) return right
     const { call, publish, subscribe } = raw as Readonly<Record<string, unknown>>
     const hasLists = [call, publish, subscribe].some((list) => list !== undefined && list !== null)
-    // Without a role, empty lists allow nothing. With a role they impose no limit, which may be a
-    // surprise.
+    // Empty lists allow nothing, but beside a role they cannot be told from lists that are omitted.
     if (hasLists && right.call.length + right.publish.length + right.subscribe.length === 0)
-      place.warn(
-        'does not restrict the token in the fabric: for a token with a role, empty lists set no limit',
+      return place.badValue(
+        'has a role and only empty lists, so the token could do everything in the fabric: list what it may do, or remove the lists',
       )
     return right
   },

@@ -1,36 +1,23 @@
 import { describe, expect, it } from 'vitest'
-import { fabricLimits } from './credential-rules.ts'
 import { resolveSettings } from './resolve.ts'
+import { fabricLimits } from './rights-rules.ts'
 import type { SettingsInput } from './schema.ts'
 
 const warnings = (input: SettingsInput) => resolveSettings(input).warnings
 
 describe('credentials', () => {
-  it('for clients cause a warning if they also admit nodes', () => {
-    expect(warnings({ authTokens: { app: 'T' } })).toEqual([
-      'authTokens: admits nodes as well as clients: give nodes credentials of their own in peerAuthTokens. Until then, a function that reads caller.credential or caller.identity answers 403 to calls that another node forwards',
-    ])
-    expect(
-      warnings({ authTokens: { app: 'T' }, peerAuthTokens: { fabric: 'N' }, peerAuthToken: 'N' }),
-    ).toEqual([])
-    expect(
-      warnings({ authTokens: { app: 'N' }, peerAuthTokens: { fabric: 'N' }, peerAuthToken: 'N' }),
-    ).toEqual(['peerAuthTokens.fabric: admits clients too: anyone who has it may join as a node'])
-  })
-
-  it('with listed rights admit no node, and cause no warning', () => {
-    const pages = { authTokens: { pages: 'T' }, tokenRights: { pages: { call: ['price'] } } }
-    const admitsNodes = (key: string) => [expect.stringContaining(`${key}: admits nodes`)]
-
-    expect(warnings(pages)).toEqual([])
-    expect(warnings({ ...pages, authTokens: { pages: 'T', app: 'U' } })).toEqual(
-      admitsNodes('authTokens'),
-    )
-    expect(warnings({ ...pages, apiKeys: { app: 'U' } })).toEqual(admitsNodes('apiKeys'))
-    expect(warnings({ ...pages, authTokenFile: 'tokens' })).toEqual(admitsNodes('authTokenFile'))
-    expect(warnings({ ...pages, tokenRights: { pages: { role: 'reader' } } })).toEqual(
-      admitsNodes('authTokens'),
-    )
+  it('of clients and of nodes must differ', () => {
+    const peers = { peerAuthTokens: { fabric: 'N' }, peerAuthToken: 'N' }
+    expect(warnings({ authTokens: { app: 'T' } })).toEqual([])
+    expect(warnings({ ...peers, authTokens: { app: 'T' } })).toEqual([])
+    for (const key of ['authTokens', 'apiKeys']) {
+      expect(() => resolveSettings({ ...peers, [key]: { app: 'N' } })).toThrow(
+        'peerAuthTokens.fabric: is also the credential of a client',
+      )
+      expect(() => resolveSettings({ peerAuthToken: 'N', [key]: { app: 'N' } })).toThrow(
+        'peerAuthToken: is the credential of a client, which admits no node',
+      )
+    }
   })
 
   it('of a tenant cannot also be those of a node', () => {
@@ -88,10 +75,23 @@ describe('token rights', () => {
       )
   })
 
-  it('that apply to no token cause a warning, unless the token may be defined elsewhere', () => {
-    const limitsNobody = expect.stringContaining('tokenRights.page: does not restrict any client')
+  it.each<[string, SettingsInput]>([
+    ['page', { authTokens: { pages: 'T' } }],
+    ['browsers', { authTokens: { pages: 'T' } }],
+    ['page', { apiKeys: { pages: 'K' } }],
+    ['page', { authTokens: { pages: 'T' }, tokenKeyFiles: 'token.key' }],
+    ['guests', { anonymousAccess: 'web' }],
+  ])('under the misspelt name %s are refused beside %j', (name, input) => {
+    expect(() => resolveSettings({ ...input, tokenRights: { [name]: pages } })).toThrow(
+      `tokenRights.${name}: names no token or key of this node`,
+    )
+  })
+
+  it('may name a token that is defined elsewhere', () => {
     const authTokens = { pages: 'T' }
-    expect(warnings({ ...peers, authTokens, tokenRights: { page: pages } })).toEqual([limitsNobody])
+    expect(warnings({ ...peers, tokenRights: { pages } })).toEqual([])
+    expect(warnings({ authTokens, tokenRights: { pages, other: pages } })).toEqual([])
+    expect(warnings({ authTokens, tokenKeyFiles: 'key', tokenRights: { anna: pages } })).toEqual([])
     expect(
       warnings({ ...peers, authTokens, tokenRights: { pages, unproved: {}, 'emea/pages': pages } }),
     ).toEqual([])
@@ -113,7 +113,7 @@ describe('token roles', () => {
     expect(Object.keys(fabricLimits(settings.tokenRights))).toEqual(['pages', 'none'])
   })
 
-  it('cause a warning when combined with empty lists, which would allow nothing without a role', () => {
+  it('are refused when combined with empty lists, which would allow nothing without a role', () => {
     const warned = (right: object) =>
       warnings({
         peerAuthTokens: { fabric: 'N' },
@@ -121,9 +121,9 @@ describe('token roles', () => {
         authTokens: { anna: 'T' },
         tokenRights: { anna: right },
       })
-    expect(warned({ role: 'reader', call: [] })).toEqual([
-      expect.stringContaining('tokenRights.anna: does not restrict the token in the fabric'),
-    ])
+    expect(() => warned({ role: 'reader', call: [] })).toThrow(
+      'tokenRights.anna: has a role and only empty lists',
+    )
     for (const right of [{ role: 'reader' }, { call: [] }, { role: 'reader', call: 'shop.*' }])
       expect(warned(right)).toEqual([])
   })
@@ -149,12 +149,21 @@ describe('a protection that is configured but has no effect', () => {
       'discoveryTenantCredentials: have no effect',
       { discoveryTenantCredentials: [{ tenantId: 'acme', token: 'T' }] },
     ],
-    ['discoveryTenantMode: separates tenants, but', { discoveryTenantMode: true }],
-    ['monitoringLocalAccess: is off and no token may read', { monitoringLocalAccess: false }],
     [
       'monitoringLocalAccess: has no effect',
       { monitoringLocalAccess: false, monitoringRequireToken: false },
     ],
+  ])('is refused: %s', (text, input) => {
+    expect(() => resolveSettings(input)).toThrow(text)
+  })
+
+  it('is accepted if the settings say that it is off', () => {
+    const discoveryPolicyRules = [{ namespace: 'bank' }]
+    expect(warnings({ discoveryPolicyRules, discoveryPolicyEnabled: false })).toEqual([])
+  })
+
+  it.each<[string, SettingsInput]>([
+    ['monitoringLocalAccess: is off and no token may read', { monitoringLocalAccess: false }],
     [
       'discoveryRateLimitRequestsPerMinute: has no effect',
       { discoveryRateLimitRequestsPerMinute: 5, discoveryRateLimitWindowSeconds: 0 },

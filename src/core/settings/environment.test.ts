@@ -85,9 +85,7 @@ describe('settings from the environment', () => {
     }
     const { settings, warnings } = operatorSettings({ environment })
     expect(settings).toMatchObject({ ...expected, name: 'MPREG Server' })
-    expect(warnings).toEqual([
-      expect.stringMatching(/^MPREG_AUTH_TOKENS: admits nodes as well as clients/),
-    ])
+    expect(warnings).toEqual([])
     const forCode = settingsFromEnvironment(environment)
     expect(forCode).toMatchObject(expected)
     expect(forCode).not.toHaveProperty('name')

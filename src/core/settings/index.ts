@@ -10,7 +10,6 @@
 
 export type { DiscoveryScope } from './access-structures.ts'
 export { type ChangedSettings, changedSettings } from './changed-settings.ts'
-export { fabricLimits, UNPROVED } from './credential-rules.ts'
 export { hasLastingName } from './database-rules.ts'
 export type { SettingsFormat } from './document.ts'
 export { givenByEnvironment, settingsFromEnvironment } from './environment.ts'
@@ -36,6 +35,7 @@ export {
   resolveSettings,
   settingsDocument,
 } from './resolve.ts'
+export { ANONYMOUS, checkTokenFileRights, fabricLimits, UNPROVED } from './rights-rules.ts'
 export type { RouteKeyProvider, RouteKeyRefresh } from './route-structures.ts'
 export * from './routing-settings.ts'
 export type {

@@ -79,6 +79,7 @@ describe('settings from code', () => {
 
   it('may also use camelCase for the fields of wire records, at every level', () => {
     const { settings } = resolveSettings({
+      discoveryPolicyEnabled: true,
       discoveryPolicyRules: [
         { namespace: 'a', visibilityTenants: ['t'], cutoverWindows: [{ startsAt: 1 }] },
       ],
@@ -163,13 +164,14 @@ describe('normalisation', () => {
     )
     expect(lists.length).toBeGreaterThan(10)
     for (const [key, { kind }] of lists) {
-      if (key === 'trustedProxies') continue
+      if (key === 'trustedProxies' || key === 'anonymousAccess') continue
       const item = key.endsWith('Scopes') && key !== 'logDebugScopes' ? 'zone' : 'ws://a:1'
       expect([key, kind.check(item, new Place('code'))]).toEqual([key, [item]])
     }
     const credential = { tenantId: ' t1 ', token: 'tok', scheme: ' Bearer ' }
     expect(
-      settingsOf({ discoveryTenantCredentials: credential }).discoveryTenantCredentials,
+      settingsOf({ discoveryTenantMode: true, discoveryTenantCredentials: credential })
+        .discoveryTenantCredentials,
     ).toEqual([{ tenantId: 't1', token: 'tok', scheme: 'bearer' }])
   })
 
@@ -274,22 +276,17 @@ describe('rules across settings', () => {
     ).toEqual(['federationConfig: Bridge cannot connect cluster to itself: "oslo"'])
   })
 
-  it('admit all clusters when hubs are configured, unless the settings say which', () => {
+  it('must say which clusters a node with hubs accepts', () => {
     const fabricHubs = ['ws://hub-1:7400']
-    const modeOf = (input: SettingsInput) =>
-      resolveSettings(input).settings.federationConfig.federationMode
-    expect([modeOf({}), modeOf({ fabricHubs })]).toEqual([
-      'strict_isolation',
-      'permissive_bridging',
-    ])
-    expect(modeOf({ fabricHubs, federationConfig: { federationMode: 'explicit_bridging' } })).toBe(
-      'explicit_bridging',
-    )
-    expect(
-      problemsOf({ fabricHubs, federationConfig: { federationMode: 'strict_isolation' } }),
-    ).toEqual([
-      'federationConfig: accepts no other cluster, but the hubs connect to other clusters: set its mode to "permissive_bridging", or list the clusters',
-    ])
+    const listed = { allowedForeignClusterIds: ['oslo'] }
+    const explicit = { federationMode: 'explicit_bridging' } as const
+    const refusal = expect.stringMatching(/^federationConfig: accepts no.*allowedForeignClusterIds/)
+    expect(problemsOf({ fabricHubs })).toEqual([refusal])
+    for (const federationConfig of [{}, listed, explicit])
+      expect(problemsOf({ fabricHubs, federationConfig })).toEqual([refusal])
+    const permissive = { federationMode: 'permissive_bridging' } as const
+    for (const federationConfig of [{ ...explicit, ...listed }, permissive])
+      expect(resolveSettings({ fabricHubs, federationConfig }).warnings).toEqual([])
   })
 
   it('warn about a federation configuration that is written for another cluster', () => {
@@ -326,7 +323,8 @@ describe('displayed settings', () => {
   it('use the keys of a settings file, mask secrets and omit functions', () => {
     const settings = settingsOf({
       authTokens: { ci: 'hunter2' },
-      peerApiKey: 'hunter2',
+      peerApiKey: 'hunter2-of-nodes',
+      discoveryTenantMode: true,
       discoveryTenantCredentials: { tenantId: 't', token: 'hunter2' },
       fabricRouteSigner: { privateKey: 'ab'.repeat(32) },
       onPortAssigned: () => {},

@@ -9,7 +9,6 @@ import { checkCredentials } from './credential-rules.ts'
 import { withDatabase } from './database-rules.ts'
 import { withDevelopment } from './development-rules.ts'
 import { withEnvironmentDefaults } from './environment.ts'
-import { strictIsolation } from './federation-structures.ts'
 import { type AnySetting, checkFields, isObject, showFields } from './kinds.ts'
 import { camelCase, keyIn, Place, snakeCase } from './report.ts'
 import {
@@ -99,7 +98,7 @@ function applyCrossRules(
   place: Place,
 ): Settings {
   checkTls(checked, place)
-  checkCredentials(checked, place)
+  checkCredentials(checked, isGiven, place)
   if (place.style === 'file') checkCredentialNames(checked, place)
   checkRouting(checked, place)
   const local = withDevelopment(checked, isGiven('persistenceConfig'), place)
@@ -188,25 +187,23 @@ function checkRouting(checked: Settings, place: Place): void {
     place.setting(key).warn(warning)
 }
 
-/**
- * Adjusts the federation mode for hubs. Hubs lead to other clusters, so a node with hubs accepts
- * all clusters unless the settings say which ones to accept.
- */
-function acceptedClusters(
+/** Hubs lead to other clusters, so a node with hubs must say which of them it accepts. */
+function checkAcceptedClusters(
   { fabricHubs, federationConfig: config }: Settings,
   place: Place,
-): FederationConfig {
-  if (fabricHubs.length === 0 || config.federationMode !== 'strict_isolation') return config
-  if (config === strictIsolation) return { ...config, federationMode: 'permissive_bridging' }
+): void {
+  const { allowedForeignClusterIds, explicitBridges, federationMode } = config
+  if (fabricHubs.length === 0 || federationMode === 'permissive_bridging') return
+  const isListed = allowedForeignClusterIds.length + explicitBridges.length > 0
+  if (federationMode === 'explicit_bridging' && isListed) return
   place.badValue(
-    'accepts no other cluster, but the hubs connect to other clusters: set its mode to "permissive_bridging", or list the clusters',
+    `accepts no other cluster, but the hubs connect to other clusters: set ${keyIn(place, 'federationMode')} to "explicit_bridging" and list them in ${keyIn(place, 'allowedForeignClusterIds')}, or accept every cluster with "permissive_bridging"`,
   )
-  return config
 }
 
 function resolveFederation(settings: Settings, place: Place): FederationConfig {
-  const { clusterId } = settings
-  const config = acceptedClusters(settings, place)
+  const { clusterId, federationConfig: config } = settings
+  checkAcceptedClusters(settings, place)
   checkFederationDemands(settings, place)
   const localClusterId = config.localClusterId || clusterId
   if (

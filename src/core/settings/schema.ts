@@ -193,9 +193,13 @@ const transport = {
     names,
     'Browser origins that may connect, in addition to local ones, such as `https://example.org` or `https://*.example.org`.',
   ),
+  anonymousAccess: optional(
+    list(oneOf(['clients', 'nodes', 'web'])),
+    "Who gets in without a credential, from any host: `clients` or also `nodes` on the node's own ports, and clients of an attached server with `web`. `token_rights.anonymous` limits such clients. By default, only local processes get in, and only on the own ports of a node that has no tokens.",
+  ),
   authTokens: optional(
     record(urlToken()),
-    'Accepted bearer tokens, as a map from a name for logs to the token. If any token or API key is set, connections without one are rejected.',
+    'Accepted bearer tokens, as a map from a name for logs to the token. They admit clients, never nodes. If any token or API key is set, local processes need one too.',
   ),
   apiKeys: optional(
     record(secret()),
@@ -223,7 +227,7 @@ const transport = {
   ),
   peerAuthTokens: optional(
     record(bearerToken()),
-    'Bearer tokens that admit nodes, each under a name for logs. If any of these or `peer_api_keys` is set, `auth_tokens` and `api_keys` admit clients only.',
+    'Bearer tokens that admit nodes, each under a name for logs. They must differ from the credentials of clients.',
   ),
   peerApiKeys: optional(
     record(secret()),
@@ -363,7 +367,7 @@ const routing = {
   fabricRouteTags: optional(names, 'Tags on the routes the node announces.'),
   fabricHubs: optional(
     nodeUrls,
-    'URLs of the hubs. Use the same list on all nodes. A node in a cluster without a hub connects to two hubs, and reaches all other clusters through them.',
+    'URLs of the hubs. Use the same list on all nodes. A node in a cluster without a hub connects to two hubs, and reaches the clusters that `federation_config` accepts through them.',
   ),
   fabricRouteFallbackNeighbor: setting(
     boolean(),
@@ -483,9 +487,10 @@ const pubsub = {
     1000,
     'Maximum number of publications in the backlog for each topic.',
   ),
-  pubsubReservedTopicsProtected: optional(
+  pubsubReservedTopicsProtected: setting(
     boolean(),
-    'Reject publications of clients on topics under `mpreg.`.',
+    true,
+    'Reject publications of clients on topics under `mpreg.`, where nodes report discovery changes and the results of calls.',
   ),
 } satisfies Fields
 

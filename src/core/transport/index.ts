@@ -54,9 +54,11 @@ export {
   type Access,
   type AccessOptions,
   type AccessSnapshot,
+  type AnonymousRule,
   createAccess,
   originAllowed,
   presentedToken,
+  presentsSecret,
   REFUSED_CREDENTIAL,
   refusalResponse,
 } from './security/access.ts'

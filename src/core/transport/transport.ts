@@ -293,6 +293,8 @@ export interface AccessRequest {
    * is then not reported as a refusal.
    */
   readonly mayBeUser?: boolean | undefined
+  /** True on a simulated network, whose hosts are all in one process and so count as local. */
+  readonly isSimulated?: boolean
 }
 
 export interface DialOptions {

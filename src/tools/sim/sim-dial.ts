@@ -207,7 +207,8 @@ function admissionOf(
     if (apiKey !== undefined) headers['x-api-key'] = apiKey
     Object.assign(headers, nodeHeader(node), programHeader(program))
   }
-  const request = { remoteAddress: owner.host.name, headers, path: `${url.pathname}${url.search}` }
+  const path = `${url.pathname}${url.search}`
+  const request = { remoteAddress: owner.host.name, headers, path, isSimulated: true }
   const identity =
     connections.size >= (options.connectionsMax ?? CONNECTIONS_MAX)
       ? ({ status: 503, reason: 'too many connections' } as const)

@@ -45,11 +45,17 @@ describe('three hubs and four clusters that use them', () => {
         fabric.start(nameOf(hub), {
           clusterId: nameOf(hub),
           port: Number(new URL(hub).port),
+          federationConfig: { federationMode: 'permissive_bridging' },
           fabricHubs: [...hubs],
         }),
       ),
       ...LEAVES.map((name) =>
-        fabric.start(name, { clusterId: name, monitoringEnabled: true, fabricHubs: [...hubs] }),
+        fabric.start(name, {
+          clusterId: name,
+          monitoringEnabled: true,
+          federationConfig: { federationMode: 'permissive_bridging' },
+          fabricHubs: [...hubs],
+        }),
       ),
     ])
   })

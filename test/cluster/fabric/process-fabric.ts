@@ -51,7 +51,13 @@ export function createProcessFabric(
   return {
     nodes,
     async start(name, settings, namespace) {
-      const command = [process.execPath, entry, JSON.stringify({ ...shared, name, ...settings })]
+      // A network namespace is another host.
+      const grant = namespace !== undefined && { anonymousAccess: 'nodes' }
+      const command = [
+        process.execPath,
+        entry,
+        JSON.stringify({ ...shared, ...grant, name, ...settings }),
+      ]
       if (namespace !== undefined) command.unshift('ip', 'netns', 'exec', namespace)
       const [file, ...args] = command as [string, ...string[]]
       const child = spawn(file, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })

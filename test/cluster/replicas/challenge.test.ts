@@ -1,5 +1,6 @@
 /** Tests whom the network of a replica admits, on real sockets and with a registry in memory. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { anonymousRule } from '../../../src/cluster/authorization/index.ts'
 import { Challenge } from '../../../src/cluster/replicas/challenge.ts'
 import { ReplicaNetwork } from '../../../src/cluster/replicas/replica-network.ts'
 import { createRealEnv, createVirtualEnv, silentLog } from '../../../src/core/base/index.ts'
@@ -140,11 +141,12 @@ describe('the challenge', () => {
 describe('a client of a replica', () => {
   async function check(remoteAddress: string, headers = {}, options: AccessOptions = {}) {
     const network = { listen: vi.fn<Network['listen']>(), dial: vi.fn() }
-    const { settings } = resolveSettings()
+    const { settings } = resolveSettings({ databaseUrl: 'postgres://localhost/shop' })
+    const access = createAccess(env, { ...options, anonymous: anonymousRule(settings, 'own') })
     const challenge = new Challenge(env, 'shop')
     const registry = { find: async () => undefined }
     await new ReplicaNetwork({ network, settings, registry, challenge, onRefused() {} }).listen(
-      { protocol: 'ws', host: '127.0.0.1', port: 0, access: createAccess(env, options) },
+      { protocol: 'ws', host: '127.0.0.1', port: 0, access },
       () => {},
     )
     return network.listen.mock.lastCall?.[0].access?.check({ remoteAddress, headers, path: '/' })

@@ -56,7 +56,7 @@ describe('a login', () => {
   })
 
   it('is not believed by a node to which its entry node has not proved that it is a node', async () => {
-    const shared = { authTokens: { all: 'shared' }, peerAuthToken: 'shared' }
+    const shared = { authTokens: { all: 'secret' }, anonymousAccess: 'nodes' } as const
     const worker = await startNode(shared)
     worker.register('whoami', () => 'it ran')
     const { logIn, node } = await startSite({}, { ...shared, peers: [worker.url] })

@@ -31,7 +31,7 @@ async function startWorld() {
   const urls: string[] = []
   const server = createServer()
   for (let n = 0; n < 3; n++) {
-    const node = await createNode({ ...QUIET, peers: [...urls] })
+    const node = await createNode({ ...QUIET, anonymousAccess: 'web', peers: [...urls] })
     cleanUps.push(() => node.stop())
     for (const [name, error] of Object.entries({ ...INNER, own: OWN }))
       node.register(name, () => Promise.reject(new RpcError(error)))

@@ -254,7 +254,7 @@ describe('presence permissions', () => {
   })
 
   it('hide identities that an unauthenticated node reports', async () => {
-    using world = await withDial({ nodes: 2, settings: { ...tokens, peerAuthToken: 'secret' } })
+    using world = await withDial({ nodes: 2, settings: { ...tokens, anonymousAccess: 'nodes' } })
     const { fabric, next } = world
     next.authToken = 'public'
     await join(fabric, await fabric.client(0), 'eva')

@@ -63,7 +63,7 @@ describe('behind a web server', () => {
     const [began, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     async function start(name: string): Promise<Node> {
       const settings = { port: 0, monitoringEnabled: false, drainSeconds: 300 }
-      const node = await createNode({ ...settings, logLevel: 'CRITICAL' })
+      const node = await createNode({ ...settings, anonymousAccess: 'web', logLevel: 'CRITICAL' })
       onTestFinished(() => node.stop())
       node.register('name', () => name)
       node.register('slow', () => {

@@ -115,7 +115,7 @@ describe('clients', () => {
   it('cannot turn queues on against the setting, or through a web server', async () => {
     const { node: off } = await start({ enableDefaultQueue: false })
     await expect(off.declareQueue('mails')).rejects.toThrow("no node registers 'queue_declare'")
-    const { node } = await start()
+    const { node } = await start({ anonymousAccess: 'web' })
     const server = createServer()
     node.attach(server)
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))

@@ -63,17 +63,15 @@ const call = (fun: string, ...args: unknown[]) =>
   JSON.stringify({ role: 'rpc', u: 'r', cmds: [{ name: 'x', fun, args }] })
 
 describe('a credential', () => {
-  it('of a tenant never admits a node, whatever else is configured', async () => {
+  it('of a client or a tenant never admits a node, also where nodes have none', async () => {
     const tenants = [{ tenantId: 'bolt', token: 'TB' }]
     const node = await start({
       authTokens: { shared: 'TS', bolt: 'TB' },
       discoveryTenantMode: true,
       discoveryTenantCredentials: tenants,
     })
-    expect(await joining(node, 'TB')).toBe(
-      "Connection rejected: the token 'bolt' admits clients, not nodes.",
-    )
-    expect(await joining(node, 'TS')).toBe('joined')
+    expect(await joining(node, 'TB')).toContain("the token 'bolt' admits clients, not nodes")
+    expect(await joining(node, 'TS')).toContain("the token 'shared' admits clients, not nodes")
   })
 
   it('of a client admits no node once nodes have their own credentials, two of which may be valid at a time', async () => {
@@ -83,7 +81,7 @@ describe('a credential', () => {
       peerAuthToken: 'N2',
     })
     expect(await joining(node, 'TA')).toBe(
-      "Connection rejected: the token 'app' admits clients, not nodes.",
+      "Connection rejected: the token 'app' admits clients, not nodes. Set peer_auth_tokens and peer_auth_token on both nodes.",
     )
     expect([await joining(node, 'N1'), await joining(node, 'N2')]).toEqual(['joined', 'joined'])
   })

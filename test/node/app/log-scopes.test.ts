@@ -235,6 +235,7 @@ async function hubInVirtualTime(heard: Heard): Promise<void> {
     settings: (index) => ({
       clusterId: `c${index}`,
       peers: [],
+      federationConfig: { federationMode: 'permissive_bridging' },
       fabricHubs: ['ws://n0:7000'],
       logLevel: 'DEBUG',
     }),

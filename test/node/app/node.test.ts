@@ -200,8 +200,8 @@ describe('access', () => {
     })
   })
 
-  it('protects reserved topics if configured to', async () => {
-    const node = await start({ pubsubReservedTopicsProtected: true })
+  it('protects reserved topics', async () => {
+    const node = await start()
     const session = await openSession(node.url)
     const publish = (topic: string) =>
       session.send(
@@ -222,7 +222,7 @@ describe('access', () => {
   })
 
   it('publishes intermediate results only on topics that their caller may publish to', async () => {
-    const node = await start({ pubsubReservedTopicsProtected: true })
+    const node = await start()
     const received: string[] = []
     node.subscribe(['mpreg.rpc.#', 'mine'], (message) => void received.push(message.topic))
     const session = await openSession(node.url)

@@ -166,7 +166,10 @@ describe('a node with a storage', () => {
       { event: 'validate' },
     ])
     await stop(after)
-    const changed = await start({ discoveryPolicyRules: [{ namespace: 'bank' }] })
+    const changed = await start({
+      discoveryPolicyEnabled: false,
+      discoveryPolicyRules: [{ namespace: 'bank' }],
+    })
     expect((await ask(changed, 'namespace_policy_export')).rules).toMatchObject([
       { namespace: 'bank' },
     ])

@@ -310,6 +310,7 @@ it('the name of a caller reaches other clusters through a hub', async () => {
   const startLeaf = async (clusterId: string, own = 0) => {
     const node = await createNode({
       ...{ ...secretOfNodes, clusterId, port: own, monitoringEnabled: false },
+      federationConfig: { federationMode: 'permissive_bridging' },
       ...{ fabricHubs: [hub], authTokens: { pages: 'public' }, logLevel: 'CRITICAL' },
     })
     node.register(`who.${clusterId}`, ({ caller }: Call) => caller.identity, { withCall: true })

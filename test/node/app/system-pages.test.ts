@@ -236,10 +236,17 @@ describe('a cluster that uses a hub', () => {
   it('sees the hub, the clusters that use it, and troubled clusters with their recovery steps', async () => {
     const [hubPort = 0, silentPort = 0] = await freePorts(2)
     const fabricHubs = [`ws://127.0.0.1:${hubPort}`]
-    const hub = await startMonitored({ name: 'hub', clusterId: 'core', port: hubPort, fabricHubs })
+    const hub = await startMonitored({
+      name: 'hub',
+      clusterId: 'core',
+      port: hubPort,
+      federationConfig: { federationMode: 'permissive_bridging' },
+      fabricHubs,
+    })
     const leaf = await startMonitored({
       name: 'leaf',
       clusterId: 'oslo',
+      federationConfig: { federationMode: 'permissive_bridging' },
       fabricHubs,
       peers: [`ws://127.0.0.1:${silentPort}`],
     })

@@ -47,7 +47,13 @@ it('a system may destructure methods from everything that it receives from the n
   const [port = 0] = await freePorts(1)
   const hub = `ws://127.0.0.1:${port}`
   const node = await createNode(
-    { host: '127.0.0.1', port, fabricHubs: [hub], logLevel: 'CRITICAL' },
+    {
+      host: '127.0.0.1',
+      port,
+      federationConfig: { federationMode: 'permissive_bridging' },
+      fabricHubs: [hub],
+      logLevel: 'CRITICAL',
+    },
     { systems: [taking] },
   )
   onTestFinished(() => node.stop())

@@ -26,7 +26,11 @@ function block(ms: number): void {
 }
 
 if (read('broken') === 'early') throw new Error('the program is broken')
-const node = await createNode({ logLevel: 'WARNING', ...JSON.parse(read('settings.json')) })
+const node = await createNode({
+  logLevel: 'WARNING',
+  anonymousAccess: 'web',
+  ...JSON.parse(read('settings.json')),
+})
 node.register('pid', () => process.pid)
 node.register('work', (id: number, victim?: number) => {
   appendFileSync(join(folder, 'ran'), `${id} ${process.pid}\n`)

@@ -25,6 +25,7 @@ import {
   listen,
   pagesServer,
   post,
+  QUIET,
   served,
   startNode,
 } from './web-world.ts'
@@ -193,7 +194,7 @@ describe('a node attached to a web server', () => {
     const stopped: WeakRef<object>[] = []
     async function attachVersion(version: number) {
       const program = { version }
-      const node = await createNode({ port: 0, monitoringEnabled: false, logLevel: 'CRITICAL' })
+      const node = await createNode(QUIET)
       node.register('version', () => program.version)
       await node.start()
       node.attach(server, { gateway: { functions: ['version'] } })

@@ -71,7 +71,7 @@ describe('a trusted proxy', () => {
     [['127.0.0.1'], '192.0.2.7'],
     [[], '127.0.0.1'],
   ])('%j makes functions see the caller at %s', async (trustedProxies, address) => {
-    const node = await startNode({ trustedProxies })
+    const node = await startNode({ trustedProxies, anonymousAccess: ['clients', 'web'] })
     node.register('from', ({ caller }: Call) => caller.remote, { withCall: true })
     const server = pagesServer()
     node.attach(server, { gateway: { functions: ['from'] } })

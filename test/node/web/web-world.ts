@@ -6,13 +6,24 @@ import { onTestFinished } from 'vitest'
 import { type Client, connect } from '../../../src/client-node.ts'
 import { createNode, type Node, type SettingsInput } from '../../../src/node/app/index.ts'
 
-export const QUIET = { port: 0, monitoringEnabled: false, logLevel: 'CRITICAL' } as const
+/** These settings open an attached server to everyone. */
+export const QUIET = {
+  anonymousAccess: 'web',
+  port: 0,
+  monitoringEnabled: false,
+  logLevel: 'CRITICAL',
+} as const
 
 /** By default, Hono replaces `Request` and `Response` in the process, which other tests share. */
 export const OWN_GLOBALS = { overrideGlobalObjects: false }
 
 export async function createQuietNode(settings: SettingsInput = {}): Promise<Node> {
-  const node = await createNode({ ...QUIET, ...settings })
+  const hasTokens = (settings.authTokens ?? settings.peerAuthTokens) !== undefined
+  const node = await createNode({
+    ...QUIET,
+    ...(hasTokens && { anonymousAccess: [] }),
+    ...settings,
+  })
   onTestFinished(() => node.stop())
   return node
 }

@@ -569,7 +569,7 @@ describe('a long request', () => {
 })
 
 it("leaves out the node's monitoring, gateway and WebSockets", async () => {
-  const { counts, get, node, rows } = await start()
+  const { counts, get, node, rows } = await start({ anonymousAccess: 'web' })
   node.register('price', () => 7)
   const { server, url } = await serve((_request, response) => response.end())
   node.attach(server, { gateway: { functions: ['price'] } })

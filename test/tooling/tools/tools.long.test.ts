@@ -75,7 +75,7 @@ it.for([
   const [port] = await freePorts(1)
   const source = `${IMPORTS}import { createServer } from 'node:http'
 import { once } from 'node:events'
-const node = await mpreg.createNode({ logLevel: 'ERROR', drainSeconds: 30 })
+const node = await mpreg.createNode({ logLevel: 'ERROR', drainSeconds: 30, anonymousAccess: 'web' })
 node.register('pid', () => process.pid)
 const interrupted = once(process, 'SIGINT')
 node.register('slow', () => interrupted.then(() => new Promise((resolve) => setTimeout(resolve, 2000, 'done'))))

@@ -53,7 +53,12 @@ function settingsOf(shape: Shape, index: number, clusters: number): SettingsInpu
   )
   const common = { clusterId: `c${index}`, logLevel: 'ERROR' } as const
   if (shape === 'hubs')
-    return { ...common, peers: [], fabricHubs: Array.from({ length: HUBS }, (_, i) => url(i)) }
+    return {
+      ...common,
+      peers: [],
+      federationConfig: { federationMode: 'permissive_bridging' },
+      fabricHubs: Array.from({ length: HUBS }, (_, i) => url(i)),
+    }
   return {
     ...common,
     peers: seeds.map(url),

@@ -203,14 +203,14 @@ export class AcceptedPeer {
     if (role === 'client' || (this.#isTenant && role !== 'node')) {
       return {
         reason: 'identity_required',
-        message: `Connection rejected: ${describeCredential(this.#connection)} ${CREDENTIAL_TEXTS.forClients}.`,
+        message: `Connection rejected: ${describeCredential(this.#connection)} ${CREDENTIAL_TEXTS.forClients}. ${NODE_ADVICE}`,
       }
     }
     if (options.requirePeerIdentity !== true) return undefined
     if (method === 'none' || name === undefined) {
       return {
         reason: 'identity_required',
-        message: `Connection rejected: ${CREDENTIAL_TEXTS.missing}.`,
+        message: `Connection rejected: ${CREDENTIAL_TEXTS.missing}. ${NODE_ADVICE}`,
       }
     }
     if (options.credentialPerNode === false) return undefined
@@ -266,6 +266,8 @@ export class AcceptedPeer {
   }
 }
 
+const NODE_ADVICE = 'Set peer_auth_tokens and peer_auth_token on both nodes.'
+
 /** Formats the type of an unknown server message for the error reply. */
 function describeType(what: unknown): string {
   if (typeof what === 'string') return what.slice(0, 100)
@@ -274,7 +276,8 @@ function describeType(what: unknown): string {
 
 /** Describes a connection's credential for a refusal message. */
 function describeCredential({ identity: { method, name, role } }: Connection): string {
-  if (name === undefined) return role === 'client' ? 'this port' : 'the connection of a tenant'
+  if (name === undefined || method === 'none')
+    return role === 'client' ? 'this port' : 'the connection of a tenant'
   if (method === 'api-key') return `the API key '${name}'`
   return `${method === 'client-cert' ? 'the certificate' : 'the token'} '${name}'`
 }

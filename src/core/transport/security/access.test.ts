@@ -96,23 +96,17 @@ describe('the role of a credential', () => {
     return 'status' in verdict ? verdict.status : (verdict.role ?? 'any')
   }
 
-  it('is "any" while nodes have no credentials of their own, except for those of tenants', () => {
-    const access = createAccess(env, {
-      tokens: { shared: 'T1', acme: 'T2' },
-      apiKeys: { bolt: 'K1' },
-      clientSecrets: ['T2', 'K1'],
-    })
-    expect(role(access, { authorization: 'Bearer T1' })).toBe('any')
-    expect(role(access, { authorization: 'Bearer T2' })).toBe('client')
+  it('is "client" for every token and key of a client, also while nodes have none', () => {
+    const access = createAccess(env, { tokens: { shared: 'T1' }, apiKeys: { bolt: 'K1' } })
+    expect(role(access, { authorization: 'Bearer T1' })).toBe('client')
     expect(role(access, { 'x-api-key': 'K1' })).toBe('client')
-    expect(role(access, {}, { path: '/?access_token=T2' })).toBe('client')
+    expect(role(access, {}, { path: '/?access_token=T1' })).toBe('client')
   })
 
-  it('is "client" for the names that are configured as clients', () => {
-    const access = createAccess(env, { tokens: { pages: 'T1', ops: 'T2' }, clientNames: ['pages'] })
-    expect(role(access, { authorization: 'Bearer T1' })).toBe('client')
-    expect(role(access, { authorization: 'Bearer T2' })).toBe('any')
+  it('is "client" for the certificates that are configured as clients', () => {
+    const access = createAccess(env, { clientNames: ['pages'] })
     expect(role(access, {}, { clientCertificate: 'pages' })).toBe('client')
+    expect(role(access, {}, { clientCertificate: 'oak' })).toBe('any')
   })
 
   it('is "client" for all other credentials, including certificates, once nodes have their own', () => {
@@ -268,6 +262,13 @@ describe('token file', () => {
     expect(await access.reload()).toBe(false)
     expect(admitted('two')).toBe(true)
     access.close()
+  })
+
+  it('cannot give a client the secret of the nodes', () => {
+    writeFileSync(file, 'alice:N\n')
+    expect(() => createAccess(env, { tokenFile: file, peerTokens: { nodes: 'N' } })).toThrow(
+      'The credential of the client alice is also that of the nodes',
+    )
   })
 
   it('that is emptied or missing does not disable authentication', async () => {

@@ -7,9 +7,9 @@
  * check.
  *
  * The second is the *credential*. If tokens, keys or client certificates are configured, a
- * connection must present one of them. A verified client certificate is as good as a token. The
- * credential also determines whether the remote side may act as a node (see
- * {@link RemoteIdentity.role}).
+ * connection must present one of them, unless an {@link AnonymousRule} admits it. A verified client
+ * certificate is as good as a token. The credential also determines whether the remote side may act
+ * as a node (see {@link RemoteIdentity.role}).
  *
  * ```ts
  * const access = createAccess(env, { tokenFile: '/etc/mpreg/tokens',
@@ -44,15 +44,10 @@ export interface AccessOptions {
    * take effect without a restart, and the file may be emptied while it is in use.
    */
   readonly tokenFile?: string
-  /**
-   * The tokens and API keys for other nodes, by name. If there are none, the other credentials
-   * admit nodes too, except those in {@link clientSecrets}.
-   */
+  /** The tokens and API keys for other nodes, by name. No other token or key admits a node. */
   readonly peerTokens?: Readonly<Record<string, string>>
   readonly peerApiKeys?: Readonly<Record<string, string>>
-  /** Tokens and keys that admit only clients, never nodes, regardless of the other options. */
-  readonly clientSecrets?: readonly string[]
-  /** The names of tokens, keys and certificates that admit only clients, never nodes. */
+  /** The names in certificates that admit only clients, never nodes. */
   readonly clientNames?: readonly string[]
   /**
    * Verifies a signed token. Resolves with the identity of its holder, with the reason for
@@ -67,7 +62,12 @@ export interface AccessOptions {
   readonly requireClientCertificate?: boolean
   /** Addresses and CIDR ranges of the reverse proxies whose headers are believed. */
   readonly trustedProxies?: readonly string[]
+  /** By default, a connection without a credential is admitted only if none is configured. */
+  readonly anonymous?: AnonymousRule
 }
+
+/** Decides about a request that has no credential. It is never asked about one that has failed. */
+export type AnonymousRule = (request: AccessRequest) => RemoteIdentity | AccessRefused
 
 export interface AccessSnapshot {
   readonly credentialsRequired: boolean
@@ -82,6 +82,8 @@ export interface AccessSnapshot {
 
 export interface Access extends AccessPolicy {
   readonly credentialsRequired: boolean
+  /** @param anonymous Replaces the option of that name, for a request that came to another port. */
+  check(request: AccessRequest, anonymous?: AnonymousRule): RemoteIdentity | AccessRefused
   /**
    * Returns the identity for the client token or API key in the headers. It does not check peer
    * credentials or signed tokens.
@@ -134,7 +136,6 @@ class AccessList implements Access {
   readonly #origins: readonly string[]
   readonly #peerTokens: readonly Credential[]
   readonly #peerApiKeys: readonly Credential[]
-  readonly #clientSecrets: readonly Buffer[]
   readonly #clientNames: ReadonlySet<string>
   readonly #apiKeys: readonly Credential[]
   /** The tokens from both the settings and the token file. */
@@ -157,11 +158,10 @@ class AccessList implements Access {
     this.#options = options
     this.proxies = new TrustedProxies(options.trustedProxies)
     this.#origins = (options.allowedOrigins ?? []).map(normalizeOrigin)
-    this.#peerTokens = credentials('bearer', Object.entries(peerTokens), () => 'node')
-    this.#peerApiKeys = credentials('api-key', Object.entries(peerApiKeys), () => 'node')
-    this.#clientSecrets = (options.clientSecrets ?? []).map(digestOf)
+    this.#peerTokens = credentials('bearer', Object.entries(peerTokens), 'node')
+    this.#peerApiKeys = credentials('api-key', Object.entries(peerApiKeys), 'node')
     this.#clientNames = new Set(options.clientNames)
-    this.#apiKeys = credentials('api-key', Object.entries(apiKeys), this.#roleOf)
+    this.#apiKeys = this.#ofClients('api-key', Object.entries(apiKeys))
     this.#fileText = tokenFile === undefined ? '' : readTokenFile(tokenFile)
     this.#tokens = this.#tokensWith(this.#fileText)
     // A configured token file makes credentials mandatory even while it is empty, so that emptying
@@ -176,8 +176,14 @@ class AccessList implements Access {
       tokenFile === undefined ? () => {} : env.timers.every(TOKEN_FILE_POLL_MS, () => this.reload())
   }
 
-  check(request: AccessRequest): RemoteIdentity | AccessRefused {
-    return this.#decide(request, () => this.#identify(request) ?? REFUSED_CREDENTIAL)
+  check(
+    request: AccessRequest,
+    anonymous = this.#options.anonymous,
+  ): RemoteIdentity | AccessRefused {
+    return this.#decide(
+      request,
+      () => this.#identify(request) ?? this.#unidentified(request, anonymous),
+    )
   }
 
   checkSigned(request: AccessRequest): Promise<RemoteIdentity | AccessRefused> | undefined {
@@ -190,7 +196,8 @@ class AccessList implements Access {
       return undefined
     return readSigned(token).then(
       (found) => {
-        if (found === undefined) return this.check(request)
+        // The key that has signed the token may have been withdrawn, so it is not ignored.
+        if (found === undefined) return this.check(request, () => REFUSED_CREDENTIAL)
         const answer = 'reason' in found ? { ...REFUSED_CREDENTIAL, reason: found.reason } : found
         return this.#decide(request, () => answer)
       },
@@ -250,22 +257,20 @@ class AccessList implements Access {
     return this.#peerTokens.length + this.#peerApiKeys.length > 0
   }
 
-  /**
-   * Returns 'client' if the credential admits only clients, or undefined if the configuration does
-   * not restrict its role.
-   */
-  readonly #roleOf = (digest: Buffer, name: string): 'client' | undefined => {
-    const isOfClient =
-      this.#hasPeerCredentials ||
-      this.#clientNames.has(name) ||
-      this.#clientSecrets.some((secret) => timingSafeEqual(secret, digest))
-    return isOfClient ? 'client' : undefined
+  /** @throws {AccessSettingsError} If a secret is empty, or is also that of the nodes. */
+  #ofClients(method: SecretMethod, entries: readonly Entry[]): readonly Credential[] {
+    const ofNodes = [...this.#peerTokens, ...this.#peerApiKeys]
+    const [shared] = entries.find(([, secret]) => match(ofNodes, secret) !== undefined) ?? []
+    if (shared === undefined) return credentials(method, entries, 'client')
+    throw new AccessSettingsError(
+      `The credential of the client ${shared} is also that of the nodes, so the client could join as a node: use another secret`,
+    )
   }
 
   #tokensWith(fileText: string): readonly Credential[] {
     const { tokenFile = '', tokens = {} } = this.#options
     const entries = [...Object.entries(tokens), ...parseTokenFile(fileText, tokenFile)]
-    return credentials('bearer', entries, this.#roleOf)
+    return this.#ofClients('bearer', entries)
   }
 
   /**
@@ -303,14 +308,26 @@ class AccessList implements Access {
       const role = isClient ? 'client' : node?.role
       return { method: 'client-cert', name, ...(role !== undefined && { role }) }
     }
-    if (!this.credentialsRequired) return ANONYMOUS
-    if (this.#options.requireClientCertificate === true) return undefined
+    if (!this.credentialsRequired || this.#options.requireClientCertificate === true)
+      return undefined
     return (
       node ??
       lookUp(this.#tokens, token) ??
       lookUp(this.#apiKeys, apiKey) ??
       lookUp(this.#tokens, queryToken(request.path))
     )
+  }
+
+  /** A listener that has no credentials to compare ignores those that are presented. */
+  #unidentified(
+    request: AccessRequest,
+    anonymous: AnonymousRule | undefined,
+  ): RemoteIdentity | AccessRefused {
+    const hasFailed = this.credentialsRequired && presentsSecret(request)
+    if (hasFailed || request.mayBeUser || this.#options.requireClientCertificate)
+      return REFUSED_CREDENTIAL
+    if (anonymous !== undefined) return anonymous(request)
+    return this.credentialsRequired ? REFUSED_CREDENTIAL : ANONYMOUS
   }
 }
 
@@ -345,19 +362,17 @@ interface Credential {
   readonly identity: RemoteIdentity
 }
 
+type SecretMethod = 'bearer' | 'api-key'
+type Entry = readonly [name: string, secret: string]
+
 function credentials(
-  method: 'bearer' | 'api-key',
-  entries: readonly (readonly [string, string])[],
-  roleOf: (digest: Buffer, name: string) => RemoteIdentity['role'],
+  method: SecretMethod,
+  entries: readonly Entry[],
+  role: 'client' | 'node',
 ): Credential[] {
   return entries.map(([name, secret]) => {
     if (secret === '') throw new AccessSettingsError(`The credential ${name} is empty`)
-    const digest = digestOf(secret)
-    const role = roleOf(digest, name)
-    return {
-      digest,
-      identity: Object.freeze({ method, name, ...(role !== undefined && { role }) }),
-    }
+    return { digest: digestOf(secret), identity: Object.freeze({ method, name, role }) }
   })
 }
 
@@ -392,6 +407,11 @@ function digestOf(secret: string): Buffer {
 /** Returns the bearer token of a request, from its header or its query string. */
 export function presentedToken({ headers, path }: AccessRequest): string | undefined {
   return bearerOf(headers.authorization) ?? queryToken(path)
+}
+
+/** Returns whether a request has a token or an API key, whether or not it is valid. */
+export function presentsSecret(request: AccessRequest): boolean {
+  return Boolean(presentedToken(request) || request.headers['x-api-key'])
 }
 
 function bearerOf(header: string | undefined): string | undefined {

@@ -6,7 +6,6 @@
 import { channel } from 'node:diagnostics_channel'
 import type { Server } from 'node:net'
 import { hostname } from 'node:os'
-import { isCredentialRequired } from '../../../cluster/authorization/index.ts'
 import type { NodeCommands } from '../../../cluster/commands/index.ts'
 import { commandsSystem } from '../../../cluster/commands/system.ts'
 import type { SystemDefinition, SystemFunction } from '../../../cluster/contract/index.ts'
@@ -230,7 +229,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       network: this.#fabricNetwork,
       settings,
       onRefused,
-      readSigned: signedTokenReader(settings, this.#tokens, isCredentialRequired(settings)),
+      readSigned: signedTokenReader(settings, this.#tokens),
       withUsers:
         logins && ((own) => new UserAccess(own, own.snapshot().allowedOrigins, logins, host.users)),
     })

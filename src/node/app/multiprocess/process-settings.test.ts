@@ -71,6 +71,7 @@ describe('the settings of a process', () => {
     [{ coordinationMembers: ['ws://127.0.0.1:7400'] }, 'on all nodes: ws://127.0.0.1:7401'],
     [{ advertisedUrls: ['ws://proxy.example:80'] }, 'does not listen on that port'],
     [{ authTokens: { shop: 's' } }, 'set peer_auth_token'],
+    [{ host: '10.0.0.2' }, 'set peer_auth_token'],
     [{ peerAuthTokens: { nodes: 'n' }, peerAuthToken: 'other' }, 'set peer_auth_token'],
   ])('reject %j', (input, advice) => {
     expect(() => of(1, input)).toThrow(advice)

@@ -3,7 +3,7 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { isCredentialRequired } from '../../../cluster/authorization/index.ts'
 import { storageDirectory } from '../../../cluster/persistence/index.ts'
-import { hostForUrl, isSameNodeUrl } from '../../../core/base/index.ts'
+import { hostForUrl, isLoopbackHost, isSameNodeUrl } from '../../../core/base/index.ts'
 import { hasLastingName, type Settings, snakeCase } from '../../../core/settings/index.ts'
 import { givenName } from '../../../core/telemetry/index.ts'
 import { isWildcardHost } from '../../../core/transport/index.ts'
@@ -46,7 +46,7 @@ export function processSettings(
   const ownUrl = (url: string, of: number): string =>
     withPort(url, portOf(url) === ports.shared ? ownPort(of) : portOf(url) + of)
   checkAdvertised(given, ports.shared)
-  checkCredentials(given)
+  checkCredentials(given, dialedUrl)
   for (const list of MEMBER_LISTS) {
     const member = given[list].find(isShared)
     if (member === undefined) continue
@@ -110,14 +110,14 @@ function checkAdvertised({ advertisedUrls, listen }: Settings, sharedPort: numbe
   )
 }
 
-function checkCredentials(given: Settings): void {
-  if (!isCredentialRequired(given) || given.databaseUrl !== null) return
-  const { apiKeys, authTokenFile, authTokens, peerApiKeys, peerAuthTokens } = given
-  const ofNodes = [peerAuthTokens, peerApiKeys].flatMap(Object.values)
-  const accepted = ofNodes.length > 0 ? ofNodes : [authTokens, apiKeys].flatMap(Object.values)
-  const mayBeInFile = ofNodes.length === 0 && authTokenFile !== null
-  const shown = [given.peerAuthToken, given.peerApiKey].filter((secret) => secret !== null)
-  if (shown.some((secret) => mayBeInFile || accepted.includes(secret))) return
+function checkCredentials(given: Settings, dialedUrl: string): void {
+  const { anonymousAccess, databaseUrl, peerApiKeys, peerAuthTokens } = given
+  const isLocal = isLoopbackHost(URL.parse(dialedUrl)?.hostname ?? '')
+  const isOpen = anonymousAccess.includes('nodes') || (isLocal && !isCredentialRequired(given))
+  if (isOpen || databaseUrl !== null) return
+  const accepted = [peerAuthTokens, peerApiKeys].flatMap(Object.values)
+  if ([given.peerAuthToken, given.peerApiKey].some((secret) => accepted.includes(secret))) return
+  if (accepted.length === 0 && given.tlsRequireClientCert && given.tlsOnly) return
   throw new ProcessesError(
     'The processes connect to each other as nodes, but this node sends no credential that it would accept itself. Put a secret into peer_auth_tokens, and set peer_auth_token to it',
   )

@@ -78,10 +78,6 @@ export class AttachedServer implements Attachment, Interceptor {
     const { web, users } = this.#visitorsOf(serving)
     const access = users ?? web
     this.#live = new LiveClients(running, network, { protocol, access })
-    if (access.credentialsRequired) return
-    this.#log.warn(
-      `anyone who can reach the web server may do everything at ${this.#paths.live}: before you make it public, set auth_tokens and token_rights, or the option authenticate`,
-    )
   }
 
   handle(request: IncomingMessage, response: ServerResponse): boolean {

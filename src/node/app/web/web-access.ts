@@ -3,7 +3,11 @@
  * but admits only clients.
  */
 
-import { isCredentialRequired } from '../../../cluster/authorization/index.ts'
+import {
+  anonymousRule,
+  hasTokens,
+  isAnonymousGranted,
+} from '../../../cluster/authorization/index.ts'
 import { isOwnPage } from '../../../cluster/users/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import {
@@ -11,8 +15,9 @@ import {
   type AccessPolicy,
   type AccessRefused,
   type AccessRequest,
+  type AnonymousRule,
   originAllowed,
-  REFUSED_CREDENTIAL,
+  presentsSecret,
   type RemoteIdentity,
 } from '../../../core/transport/index.ts'
 
@@ -26,6 +31,7 @@ export class WebAccess implements AccessPolicy {
   readonly proxies: AccessPolicy['proxies']
   readonly origins: readonly string[]
   readonly #own: Access
+  readonly #anonymous: AnonymousRule
 
   /**
    * @param own The access policy of the node's own port.
@@ -35,11 +41,13 @@ export class WebAccess implements AccessPolicy {
     this.#own = own
     this.proxies = own.proxies
     this.origins = own.snapshot().allowedOrigins
-    this.credentialsRequired = hasUsers || isCredentialRequired(settings)
+    this.#anonymous = anonymousRule(settings, 'web')
+    const trustsLocal = settings.development && !hasTokens(settings)
+    this.credentialsRequired = hasUsers || !(trustsLocal || isAnonymousGranted(settings, 'web'))
   }
 
   check(request: AccessRequest): RemoteIdentity | AccessRefused {
-    return this.#asClient(this.#own.check(this.#forOwnPort(request)))
+    return this.#asClient(this.#own.check(this.#forOwnPort(request), this.#anonymous))
   }
 
   checkSigned(request: AccessRequest): Promise<RemoteIdentity | AccessRefused> | undefined {
@@ -56,22 +64,20 @@ export class WebAccess implements AccessPolicy {
    * Drops any client certificate, because it was verified against the web server's authorities
    * rather than the node's.
    *
-   * Pages from the server's own origin need no entry in `allowed_origins` if they must present a
-   * token. Without tokens they do need one, because any site can become same-origin by pointing its
-   * name at this host (DNS rebinding).
+   * Pages from the server's own origin need no entry in `allowed_origins` if a token decides about
+   * them. Anonymous pages do need one, because any site can become same-origin by pointing its name
+   * at this host (DNS rebinding).
    */
   #forOwnPort({ clientCertificate: _certificate, ...request }: AccessRequest): AccessRequest {
-    if (!this.credentialsRequired || !isOwnPage(request.headers)) return request
+    const isTokenChecked =
+      this.credentialsRequired || (this.#own.credentialsRequired && presentsSecret(request))
+    if (!isTokenChecked || !isOwnPage(request.headers)) return request
     const { origin: _, ...headers } = request.headers
     return { ...request, headers }
   }
 
   #asClient(found: RemoteIdentity | AccessRefused): RemoteIdentity | AccessRefused {
     if ('status' in found) return found
-    if (found.role === 'node') return REFUSED_NODE
-    // If only certificates are required, the node's plain port admits everyone. The web server must
-    // not.
-    if (found.method === 'none' && this.credentialsRequired) return REFUSED_CREDENTIAL
-    return { ...found, role: 'client' }
+    return found.role === 'node' ? REFUSED_NODE : { ...found, role: 'client' }
   }
 }

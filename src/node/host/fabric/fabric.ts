@@ -398,7 +398,8 @@ export class Fabric {
         frameBytesMax: settings.peerMessageBytesMax,
         // A listener writes up to the larger limit, because it also serves clients.
         writtenBytesMax: Math.max(settings.peerMessageBytesMax, settings.clientMessageBytesMax),
-        requirePeerIdentity: isCredentialRequired(settings),
+        requirePeerIdentity:
+          isCredentialRequired(settings) && !settings.anonymousAccess.includes('nodes'),
         // Usually all nodes share one token. Its name proves that the holder is a node, but not
         // which one.
         credentialPerNode: false,

@@ -4,7 +4,6 @@
  * created before any listener opens, so that no message arrives too early.
  */
 
-import { isCredentialRequired } from '../../../cluster/authorization/index.ts'
 import type { FabricHost } from '../../../cluster/contract/index.ts'
 import type { RoleHandler } from '../../../cluster/fabric/index.ts'
 import type { NodeTokens } from '../../../cluster/tokens/index.ts'
@@ -259,7 +258,7 @@ export class RunningFabric {
     const { env, exchange, publications, sessionRecords, settings, systems, visibility } = this.host
     const { presence, users } = this.host
     const tokens = systems.of(tokensSystem).api as NodeTokens
-    const readSigned = signedTokenReader(settings, tokens, isCredentialRequired(settings))
+    const readSigned = signedTokenReader(settings, tokens)
     return {
       env,
       settings,

@@ -51,12 +51,13 @@ function credentialProblem(
   { headers, path }: AccessRequest,
   why: string,
 ): readonly [string, string] {
-  if (why !== REFUSED_CREDENTIAL.reason) return ['credential_refused', why]
   const shown = [
     headers.authorization === undefined ? '' : 'the Authorization header',
     headers['x-api-key'] === undefined ? '' : 'the X-API-Key header',
     path.includes('access_token=') ? 'the parameter access_token' : '',
   ].filter((part) => part !== '')
+  if (why !== REFUSED_CREDENTIAL.reason)
+    return [shown.length === 0 ? 'credential_missing' : 'credential_refused', why]
   if (shown.length === 0)
     return ['credential_missing', 'it sent no credential, and this listener requires one']
   return [

@@ -2,8 +2,9 @@
  * Manages where a node accepts connections: its listeners, their access control, and the port that
  * it claims if none is configured.
  */
+import { anonymousRule } from '../../../cluster/authorization/index.ts'
 import type { Env } from '../../../core/base/index.ts'
-import { fabricLimits, type Settings } from '../../../core/settings/index.ts'
+import { checkTokenFileRights, fabricLimits, type Settings } from '../../../core/settings/index.ts'
 import type { CertificateFacts } from '../../../core/telemetry/index.ts'
 import {
   type Access,
@@ -212,8 +213,8 @@ export class Listeners {
       apiKeys: settings.apiKeys,
       peerTokens: settings.peerAuthTokens,
       peerApiKeys: settings.peerApiKeys,
-      clientSecrets: settings.discoveryTenantCredentials.map(({ token }) => token),
-      // Credentials with limited rights are valid only for clients, because a node could forward
+      anonymous: anonymousRule(settings, 'own'),
+      // Certificates with limited rights are valid only for clients, because a node could forward
       // calls under any name.
       clientNames: Object.keys(fabricLimits(settings.tokenRights)),
       requireClientCertificate,
@@ -223,6 +224,7 @@ export class Listeners {
       ...(settings.authTokenFile !== null && { tokenFile: settings.authTokenFile }),
     })
     this.#policies.push(policy)
+    checkTokenFileRights(settings, policy.snapshot().tokens)
     return this.#deps.withUsers?.(policy) ?? policy
   }
 

@@ -11,6 +11,7 @@ import { createNode } from '../../../../src/node/app/index.ts'
 const variant = process.argv[2]
 const node = await createNode({
   port: 0,
+  anonymousAccess: 'web',
   monitoringEnabled: false,
   enableDefaultQueue: true,
   logLevel: 'ERROR',

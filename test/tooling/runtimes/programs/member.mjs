@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { createNode } from 'mpreg'
 
-const node = await createNode(JSON.parse(process.env.SETTINGS))
+const node = await createNode({ ...JSON.parse(process.env.SETTINGS), anonymousAccess: 'web' })
 node.register('inThread', { module: new URL('thread.mjs', import.meta.url), export: 'isInThread' })
 node.register('relay', (name) => node.call(name))
 node.register('lastWords', async () => {
