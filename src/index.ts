@@ -79,6 +79,7 @@ export {
   slackChannel,
   webhookChannel,
 } from './core/telemetry/index.ts'
+export { NoStorageError } from './core/wire/index.ts'
 export {
   type ConflictPolicy,
   type ConflictRule,

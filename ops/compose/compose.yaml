@@ -20,7 +20,6 @@ x-node: &node
     MPREG_MONITORING_TOKEN: ${MONITORING_TOKEN:?}
     MPREG_DRAIN_SECONDS: '30'
     # For queues that all nodes share, which take messages while one of them restarts. Empty: each node keeps its own on its volume.
-    MPREG_PERSISTENCE_CONFIG__MODE: ${STORAGE:-sqlite}
     MPREG_PERSISTENCE_CONFIG__POSTGRES_URL: ${POSTGRES_URL:-}
 
 services:

@@ -5,6 +5,7 @@ import {
   type NodeDeps,
   type SettingsInput,
 } from '../../src/node/app/index.ts'
+import { stopNow } from './stop-now.ts'
 
 export interface MonitoredNode {
   readonly node: Node
@@ -51,6 +52,6 @@ export async function startMonitored(
       const response = await fetch(`${url}${path}`, init)
       return { status: response.status, body: await response.json() }
     },
-    stop: () => node.stop(),
+    stop: () => stopNow(node),
   }
 }

@@ -6,6 +6,7 @@ import { onTestFinished } from 'vitest'
 import { createNode, type SettingsInput } from '../../src/index.ts'
 import { isPostgresNeeded } from '../node/storage/postgres-server.ts'
 import { createDatabase } from '../node/storage/shared-postgres.ts'
+import { stopNow } from './stop-now.ts'
 
 const QUIET = {
   host: '127.0.0.1',
@@ -16,7 +17,7 @@ const QUIET = {
 
 export async function startNode(settings: SettingsInput = {}) {
   const node = await createNode({ ...QUIET, ...settings })
-  onTestFinished(() => node.stop())
+  onTestFinished(() => stopNow(node))
   await node.start()
   return node
 }

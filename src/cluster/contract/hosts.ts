@@ -99,6 +99,11 @@ export interface SystemHost {
    * @internal
    */
   readonly isPassive?: boolean
+  /**
+   * Whether the node is in production, and has neither a storage nor the mode `memory`.
+   * @internal
+   */
+  readonly refusesQueues?: boolean
   /** Calls a function as the node's own application would. */
   call(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
   /**

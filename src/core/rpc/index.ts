@@ -22,6 +22,7 @@ export {
   Executor,
   type ExecutorOptions,
   type ExecutorSnapshot,
+  type RunningRequest,
 } from './execution/executor.ts'
 export { FailedElsewhere } from './execution/failed-elsewhere.ts'
 export * from './execution/following.ts'

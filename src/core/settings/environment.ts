@@ -3,13 +3,14 @@
  * structure of a settings file.
  */
 import { resolve } from 'node:path'
-import { hiddenVariables } from '../base/index.ts'
+import { hiddenVariables, memberAt } from '../base/index.ts'
 import { JsonTextError, parseJsonText } from '../files/index.ts'
 import { nearestName } from '../telemetry/index.ts'
 import { type AnyKind, type AnySetting, checkFields, isObject } from './kinds.ts'
-import { type GivenSetting, overlaid, valueOfText } from './layers.ts'
-import { camelCase, Place, quote } from './report.ts'
+import { type GivenSetting, overlaid, valueOfText, withValues } from './layers.ts'
+import { camelCase, Place, quote, snakeCase } from './report.ts'
 import { type SettingsInput, settingFields } from './schema.ts'
+import { yieldsToStorage } from './storage-structures.ts'
 import { isOtherVariable, type SettingVariable, settingVariables } from './variables.ts'
 
 /**
@@ -36,7 +37,8 @@ export type Environment = Readonly<Record<string, string | undefined>>
  */
 export function settingsFromEnvironment(environment: Environment = process.env): SettingsInput {
   const { defaults, given: chosen, warnings } = givenByEnvironment(environment)
-  const given = [...defaults, ...chosen]
+  const storage = memberAt(withValues({}, chosen), 'persistence_config')
+  const given = [...defaults.filter(({ path }) => !yieldsToStorage(path, storage)), ...chosen]
   const { place, value } = overlaid({ value: {}, place: new Place('file') }, given)
   const keys = [...new Set(given.map(({ path }) => camelCase(path[0] ?? '')))]
   const fields = Object.fromEntries(
@@ -63,10 +65,13 @@ export function withEnvironmentDefaults(input: SettingsInput): SettingsInput {
 }
 
 /** Tables are merged field by field, as they are for a settings file. */
-function underlay(fallback: unknown, given: unknown): unknown {
-  if (given === undefined) return fallback
+function underlay(fallback: unknown, given: unknown, above: readonly string[] = []): unknown {
+  if (given === undefined || given === '') return fallback
   if (!isObject(fallback) || !isObject(given)) return given
-  const merged = Object.entries(fallback).map(([key, value]) => [key, underlay(value, given[key])])
+  const merged = Object.entries(fallback).flatMap(([key, value]) => {
+    const path = [...above, snakeCase(key)]
+    return yieldsToStorage(path, given) ? [] : [[key, underlay(value, given[key], path)]]
+  })
   return { ...given, ...Object.fromEntries(merged) }
 }
 

@@ -33,7 +33,6 @@ namespace = "svc.private"
 visibility = ["edge-1"]
 
 [mpreg.persistence_config]
-mode = "sqlite"
 data_dir = "state"
 \`\`\`
 

@@ -30,10 +30,12 @@ export function overlaid(
     if (fault !== undefined)
       path.reduce((at, key) => at.field(key), here).problem(fault.code, fault.message)
   }
-  return {
-    place: here,
-    value: given.reduce<unknown>((whole, one) => withValue(whole, one.path, one.value), value),
-  }
+  return { place: here, value: withValues(value, given) }
+}
+
+/** Returns a copy of a document's value with the settings in it. */
+export function withValues(value: unknown, given: readonly GivenSetting[]): unknown {
+  return given.reduce<unknown>((whole, one) => withValue(whole, one.path, one.value), value)
 }
 
 /**

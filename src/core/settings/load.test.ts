@@ -128,11 +128,9 @@ describe('settings from a file', () => {
     )
   })
 
-  it('cause a warning if a data directory is set but the storage mode does not use it', () => {
-    const { warnings } = load('nowhere.toml', '[persistence_config]\ndata_dir = "state"\n')
-    expect(warnings.join()).toMatch(
-      /persistence_config\.data_dir: has no effect: only mode "sqlite" keeps state in a directory/,
-    )
+  it('name the line of a data directory that contradicts the storage mode', () => {
+    const error = failure('nowhere.toml', '[persistence_config]\nmode = "memory"\ndata_dir = "a"\n')
+    expect(error.message).toMatch(/persistence_config\.data_dir: selects .*"memory".*\(line 3\)$/)
   })
 
   it('name the key of a missing or invalid PostgreSQL URL, and never show its password', () => {

@@ -5,13 +5,14 @@
 import { memberAt } from '../base/index.ts'
 import { DEFAULTS, type Environment, givenByEnvironment } from './environment.ts'
 import { isObject } from './kinds.ts'
-import { type GivenSetting, overlaid } from './layers.ts'
+import { type GivenSetting, overlaid, withValues } from './layers.ts'
 import { readSettingsFile } from './load.ts'
 import { optionDefaults } from './options.ts'
 import { placePaths } from './relative-paths.ts'
 import { Place } from './report.ts'
 import { type ResolvedSettings, type ResolveOptions, resolveGiven } from './resolve.ts'
 import { type SettingOrigin, type ShownSetting, shownSettings } from './shown-settings.ts'
+import { yieldsToStorage } from './storage-structures.ts'
 
 export interface OperatorInput {
   readonly options?: readonly GivenSetting[]
@@ -56,8 +57,10 @@ export function operatorSettings(
       ? { value: optionDefaults(), place: new Place('file') }
       : readSettingsFile(file)
   const given = [...variables.given, ...options]
+  const storage = memberAt(withValues(base.value, given), 'persistence_config')
   const defaults = variables.defaults.filter(
-    ({ path }) => file === undefined || !isGiven(base.value, path),
+    ({ path }) =>
+      (file === undefined || !isGiven(base.value, path)) && !yieldsToStorage(path, storage),
   )
   const { place, value } = overlaid(base, [...defaults, ...given])
   const resolved = resolveGiven(value, place, resolve, file)

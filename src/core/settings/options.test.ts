@@ -53,7 +53,6 @@ describe('the options of server start', () => {
     ).toEqual(['resource', 'advertisedUrl', 'peer'])
     expect(options.find(({ attribute }) => attribute === 'persistenceMode')).toMatchObject({
       choices: ['memory', 'sqlite', 'postgres', 'off'],
-      default: 'off',
     })
   })
 

@@ -229,9 +229,7 @@ describe('normalisation', () => {
   })
 
   it('reads persistence mode off as no persistence', () => {
-    expect(
-      settingsOf({ persistenceConfig: { mode: 'off', dataDir: 'x' } }).persistenceConfig,
-    ).toBeNull()
+    expect(settingsOf({ persistenceConfig: { mode: 'off' } }).persistenceConfig).toBeNull()
   })
 
   it('limits key provider refreshes to once a second', () => {

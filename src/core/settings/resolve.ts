@@ -3,7 +3,7 @@
  * the rules that involve several settings.
  */
 
-import { isEncryptedUrl } from '../base/index.ts'
+import { isEncryptedUrl, memberAt } from '../base/index.ts'
 import { createLogScopes, type LogScopes } from '../telemetry/index.ts'
 import { checkCredentials } from './credential-rules.ts'
 import { withDatabase } from './database-rules.ts'
@@ -25,6 +25,7 @@ import {
   sections,
   settingFields,
 } from './schema.ts'
+import { chosenMode } from './storage-structures.ts'
 import { checkTls } from './tls-rules.ts'
 
 export interface ResolveOptions {
@@ -67,9 +68,8 @@ export function resolveGiven(
   const checked = isObject(given)
     ? checkFields(settingFields, given, place)
     : place.wrongType('an object of settings', given)
-  const isGiven = (key: keyof Settings): boolean =>
-    isObject(given) && (given[keyIn(place, key)] ?? null) !== null
-  const settings = checked === undefined ? undefined : applyCrossRules(checked, isGiven, place)
+  const rawOf = (key: keyof Settings): unknown => memberAt(given, keyIn(place, key)) ?? null
+  const settings = checked === undefined ? undefined : applyCrossRules(checked, rawOf, place)
   place.throwProblems(source)
   if (checked === undefined || settings === undefined)
     throw new Error('settings were refused without a reason')
@@ -94,16 +94,20 @@ export function settingsDocument(settings: Settings): Record<string, unknown> {
 /** Applies the rules that involve several settings, and returns the final settings. */
 function applyCrossRules(
   checked: Settings,
-  isGiven: (key: keyof Settings) => boolean,
+  rawOf: (key: keyof Settings) => unknown,
   place: Place,
 ): Settings {
   checkTls(checked, place)
   checkCredentials(checked, isGiven, place)
   if (place.style === 'file') checkCredentialNames(checked, place)
   checkRouting(checked, place)
-  const local = withDevelopment(checked, isGiven('persistenceConfig'), place)
+  const local = withDevelopment(
+    checked,
+    chosenMode(rawOf('persistenceConfig')) !== undefined,
+    place,
+  )
   return {
-    ...withDatabase(local, isGiven('host') || checked.development, place),
+    ...withDatabase(local, rawOf('host') !== null || checked.development, place),
     federationConfig: resolveFederation(checked, place.setting('federationConfig')),
     dnsMaxTtlSeconds: Math.max(checked.dnsMinTtlSeconds, checked.dnsMaxTtlSeconds),
   }

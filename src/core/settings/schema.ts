@@ -135,7 +135,7 @@ const node = {
   drainSeconds: setting(
     seconds({ min: 0 }),
     0,
-    'Maximum time that a stopping node spends draining. It finishes its running work while other nodes take the new work. With 0, it does not drain, but its own handlers and steps still get 30 seconds.',
+    'Maximum time that a stopping node spends draining. It finishes its running work while other nodes take the new work. With 0, it does not drain, but its running calls, handlers and steps still get 30 seconds.',
   ),
   supervised: optional(
     nullable(boolean()),
@@ -555,7 +555,7 @@ const persistenceSettings = {
   persistenceConfig: setting(
     persistence,
     null,
-    'Where the node stores state that must survive a restart. With null, nothing is stored.',
+    'Where the node stores state that must survive a restart. With null, nothing is stored, and if `NODE_ENV` is `production`, the node refuses to hold a queue, a workflow, a ledger or personal tokens.',
   ),
 } satisfies Fields
 

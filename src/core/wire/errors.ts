@@ -22,6 +22,19 @@ export class InvalidOptionError extends MpregError {
   readonly code = 'invalid_option'
 }
 
+/** A node in production was asked to hold state that its next restart would lose. */
+export class NoStorageError extends MpregError {
+  override readonly name = 'NoStorageError'
+  readonly code = 'no_storage'
+
+  /** @param state What the node refuses to hold, such as `a ledger`. */
+  constructor(state: string) {
+    super(
+      `this node is in production and has no storage, so a restart would lose ${state}. Set databaseUrl (is its variable set?), or persistenceConfig.dataDir (--persistence-dir). To accept the loss, set persistenceConfig.mode to 'memory'`,
+    )
+  }
+}
+
 /**
  * The handler of a queue message did not finish within its timeout. The message is redelivered to
  * other consumers.

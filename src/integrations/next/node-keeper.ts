@@ -3,7 +3,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { isDeepStrictEqual } from 'node:util'
 import { detachedContext, keptInWork } from '../../core/base/index.ts'
-import { InvalidOptionError } from '../../core/wire/index.ts'
+import { InvalidOptionError, NoStorageError } from '../../core/wire/index.ts'
 import {
   createNode,
   type Handler,
@@ -242,11 +242,11 @@ async function createDurableNode(
   const node = await createNode(given, deps)
   // The keeper tries again itself, so that requests, reloads and the stop need not wait.
   lifecycleOf(node).skipDatabaseWait()
-  const { databaseUrl, development, persistenceConfig } = node.settings
-  if (development || databaseUrl !== null || persistenceConfig !== null) return node
-  throw new InvalidOptionError(
-    "the node has no database, so it would lose its work at every restart. Set databaseUrl, usually from DATABASE_URL. A single server with a disk and no separate worker can instead pass settings: { persistenceConfig: { mode: 'sqlite', dataDir } }",
-  )
+  // Outside `next dev`, a server is in production whatever `NODE_ENV` says. It fails at its start,
+  // because its routes define no queue before the first request.
+  if (node.settings.persistenceConfig === null && !node.settings.development)
+    throw new NoStorageError("the application's jobs and runs")
+  return node
 }
 
 function nodeOf(outcome: Outcome): Node {
@@ -255,7 +255,7 @@ function nodeOf(outcome: Outcome): Node {
 }
 
 function failureOf(error: unknown): Outcome {
-  if (error instanceof InvalidOptionError || error instanceof SettingsError)
+  if ([InvalidOptionError, NoStorageError, SettingsError].some((type) => error instanceof type))
     return { kind: 'refused', error }
   const reason = error instanceof Error ? error.message : String(error)
   const remedy = Object(error).code === 'storage_in_use' ? `. ${SHARING}` : ''

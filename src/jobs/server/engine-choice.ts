@@ -55,5 +55,8 @@ export function createCatalog(host: SystemHost, observer: QueueObserver | undefi
     return found?.isDurable === true ? found : undefined
   }
   const arbiter = { claimOnMachine, coordination }
-  return new local.LocalCatalog({ ...deps, arbiter, storage: durable }, preset)
+  return new local.LocalCatalog(
+    { ...deps, arbiter, refusesQueues: host.refusesQueues, storage: durable },
+    preset,
+  )
 }

@@ -42,6 +42,7 @@ import { MergeClaims } from './remote/merging/claims.ts'
 import { QueueMerging } from './remote/merging/merging.ts'
 import { TransferredMessages } from './remote/merging/transferred-messages.ts'
 import { followingQueue } from './remote/moved-subscriptions.ts'
+import { RemoteCreations } from './remote/remote-creations.ts'
 import type { JobService } from './service/job-service.ts'
 import { factsOfQueue, queueFacts, returnedQueues } from './serving/facts.ts'
 import type { JoinedQueues } from './serving/joined-queues.ts'
@@ -111,7 +112,11 @@ export class ServedQueues implements QueueApi {
     const queues = new QueueRegistry(catalog)
     this.registry = queues
     this.local = isShared(settings) ? undefined : (catalog as LocalCatalog)
-    this.anywhere = new FabricQueues(queues, settings.clusterId)
+    this.anywhere = new FabricQueues(
+      queues,
+      settings.clusterId,
+      host.refusesQueues ? new RemoteCreations(host) : undefined,
+    )
     work?.addResources(() => queues.list().flatMap(capacityOf))
     this.offers = new QueueOffers(settings, this, claims)
     const { declaration, dispatcher, erasures, functions, limits, service } = queueFunctions({

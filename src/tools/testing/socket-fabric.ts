@@ -14,6 +14,7 @@ import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import {
   type Contract,
   createNode,
+  lifecycleOf,
   type Node,
   type NodeDeps,
   type SettingsInput,
@@ -224,6 +225,7 @@ class RunningFabric implements SocketFabric {
     if (node === undefined) return
     at.node = undefined
     at.isCrashed = true
+    lifecycleOf(node).skipCallWait()
     for (const connection of at.dialed.keys()) connection.close()
     // With its connections closed, the stopping node cannot send GOODBYE to any other.
     await Promise.all([...[...at.listeners].map((listener) => listener.close()), node.stop()])
@@ -257,6 +259,8 @@ class RunningFabric implements SocketFabric {
 
   async close(): Promise<void> {
     await Promise.allSettled(this.#starting)
+    // A test may leave calls behind that never end.
+    for (const index of this.live) lifecycleOf(this.node(index)).skipCallWait()
     for (const index of this.live.toReversed()) await this.stop(index)
   }
 

@@ -196,14 +196,9 @@ describe('calls between nodes', () => {
     expect(await fabric.settle(during)).toEqual([2, 2, 2, 2])
     const ends = await fabric.settle(running)
     await fabric.settle(stopping)
-    // Two calls ran on the remaining node. Each of the other two got exactly one failure.
-    expect(ends.filter((end) => end.status === 'fulfilled' && end.value === 2)).toHaveLength(2)
-    const told = ends.map((end) =>
-      JSON.stringify(
-        end.status === 'fulfilled' ? end.value : (end.reason as { details: unknown }).details,
-      ),
-    )
-    expect(told.filter((text) => text.includes('the node stopped'))).toHaveLength(2)
+    // Two calls ran on each node.
+    const values = ends.map((end) => (end.status === 'fulfilled' ? end.value : end.reason))
+    expect(values.toSorted()).toEqual([1, 1, 2, 2])
   })
 
   it('a node explains what it knows about a peer', async () => {

@@ -14,6 +14,7 @@ import {
   RpcError,
   type SettingsInput,
 } from '../../../src/index.ts'
+import { stopNow } from '../../support/stop-now.ts'
 
 interface Api {
   where(): string
@@ -29,7 +30,7 @@ const doors: { slam(): void }[] = []
 afterEach(async () => {
   await Promise.all(clients.splice(0).map((client) => client.close()))
   for (const { slam } of doors.splice(0)) slam()
-  await Promise.all(nodes.splice(0).map((node) => node.stop()))
+  await Promise.all(nodes.splice(0).map((node) => stopNow(node)))
 })
 
 interface TestNode {

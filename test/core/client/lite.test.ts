@@ -4,6 +4,7 @@ import { createNode, type SettingsInput } from '../../../src/index.ts'
 import { connect, type LiteOptions, RpcError } from '../../../src/lite.ts'
 import { startSite, tokenOf } from '../../cluster/users/users-world.ts'
 import { browserBundle } from '../../support/browser-bundle.ts'
+import { stopNow } from '../../support/stop-now.ts'
 
 interface Shop {
   functions: { same(text: string): string; fail(): void; hang(): void }
@@ -22,7 +23,7 @@ async function startNode(settings: SettingsInput = {}) {
   node.register('fail', () => Promise.reject(new Error('no stock')))
   node.register('hang', () => new Promise(() => {}))
   await node.start()
-  onTestFinished(() => node.stop())
+  onTestFinished(() => stopNow(node))
   return node
 }
 

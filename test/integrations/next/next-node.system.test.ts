@@ -53,7 +53,7 @@ it('separate workers are refused without a database', async () => {
 
 it.for([
   ['with another kind of database', { DATABASE_URL: 'file:./db.sqlite' }, 'MPREG_DATABASE_URL'],
-  ['without a database', { NODE_ENV: 'development' }, 'the node has no database'],
+  ['without a database', { NODE_ENV: 'development' }, 'has no storage'],
   ['during the build', { NEXT_PHASE: 'phase-production-build' }, 'no node runs during next build'],
   ['in a serverless function', { VERCEL_REGION: 'fra1' }, 'connect from mpreg/postgres'],
 ] as const)('no node starts %s', async ([, variables, advice]) => {

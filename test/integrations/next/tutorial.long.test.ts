@@ -196,7 +196,7 @@ describe('the application of the tutorial', { shuffle: false }, () => {
 
   it('accepts no work in production without a database', async () => {
     await using server = await project.start(START)
-    expect(await probe(server.url)).toMatch(/^refused: the node has no database/)
+    expect(await probe(server.url)).toMatch(/^refused: .*has no storage/)
     expect((await fetch(server.url)).status).toBe(200)
   })
 

@@ -11,6 +11,7 @@ import {
   type SettingsInput,
 } from '../../../src/node/app/index.ts'
 import { openSession } from '../../core/interop/wire-session.ts'
+import { stopNow } from '../../support/stop-now.ts'
 
 const running: Node[] = []
 
@@ -332,7 +333,7 @@ describe('stopping', () => {
     session.send(rpc('nap', [], 'old'))
     await expect.poll(() => node.snapshot().rpc.requests_in_flight).toBe(1)
     const stopped = node.stop()
-    session.send(rpc('echo', [1], 'new'))
+    session.send(rpc('nap', [], 'new'))
     expect(JSON.parse(await session.next())).toMatchObject({
       u: 'new',
       error: { code: 503, details: expect.stringContaining('the node is stopping') },
@@ -363,7 +364,7 @@ describe('stopping', () => {
     const session = await openSession(node.url)
     session.send(rpc('forever'))
     await expect.poll(() => node.snapshot().rpc.requests_in_flight).toBe(1)
-    await Promise.all([node.stop(), node.stop()])
+    await Promise.all([node.stop(), stopNow(node)])
     expect(JSON.parse(await session.next())).toMatchObject({
       error: { code: 1003, details: expect.stringContaining('stopped') },
     })

@@ -251,6 +251,32 @@ describe('a node attached to a web server', () => {
     expect(await node.call('add', 1, 2)).toBe(3)
   })
 
+  it('gives a running call more time than a stream, and starts no other call meanwhile', async () => {
+    const { node, server, url } = await attached()
+    const [began, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()]
+    node.register('slow', () => {
+      began.resolve()
+      return mayEnd.promise
+    })
+    node.register('endless', async function* () {
+      yield 1
+      await mayEnd.promise
+    })
+    const [caller, reader] = [await connect({ url, reconnect: false }), await connected(url)]
+    onTestFinished(() => caller.close())
+    const result = caller.call('slow')
+    const parts = reader.stream('endless')[Symbol.asyncIterator]()
+    await Promise.all([began.promise, parts.next()])
+
+    const closed = new Promise((resolve) => server.close(resolve))
+    await expect(caller.call('add', 1, 2)).rejects.toMatchObject({ isStopping: true })
+    await expect(parts.next()).rejects.toThrow()
+    mayEnd.resolve('done')
+
+    expect(await result).toBe('done')
+    await closed
+  })
+
   it('serves again when the server listens again', async () => {
     const { server } = await attached()
     await new Promise((resolve) => server.close(resolve))

@@ -15,6 +15,7 @@ import {
   type Node,
   type SettingsInput,
 } from '../../../src/node/app/index.ts'
+import { stopNow } from '../../support/stop-now.ts'
 import { listen, pagesServer, post, QUIET, startNode } from './web-world.ts'
 
 const FUNCTIONS = ['prices.quote', 'fail', 'refuse', 'wait', 'who', 'echo', 'absent', 'miss']
@@ -241,7 +242,7 @@ describe('the gateway', () => {
   it('answers 502 when the node of a running function is lost', async () => {
     const { ask, node } = await gateway()
     const other = await startNode({ peers: [node.url] })
-    other.register('wait', () => new Promise(() => void other.stop()))
+    other.register('wait', () => new Promise(() => void stopNow(other)))
     registerShop(other)
     await expect.poll(() => node.call('hidden').catch(() => 'not yet')).toBe('not listed')
 

@@ -5,6 +5,7 @@ import type { AddressInfo, Server as NetServer } from 'node:net'
 import { onTestFinished } from 'vitest'
 import { type Client, connect } from '../../../src/client-node.ts'
 import { createNode, type Node, type SettingsInput } from '../../../src/node/app/index.ts'
+import { stopNow } from '../../support/stop-now.ts'
 
 /** These settings open an attached server to everyone. */
 export const QUIET = {
@@ -24,7 +25,7 @@ export async function createQuietNode(settings: SettingsInput = {}): Promise<Nod
     ...(hasTokens && { anonymousAccess: [] }),
     ...settings,
   })
-  onTestFinished(() => node.stop())
+  onTestFinished(() => stopNow(node))
   return node
 }
 

@@ -8,6 +8,7 @@ import {
   type UserOptions,
 } from '../../../src/index.ts'
 import { collectRows } from '../../support/observed-table.ts'
+import { stopNow } from '../../support/stop-now.ts'
 
 async function start(settings: SettingsInput, users?: UserOptions) {
   const node = await createNode(
@@ -15,7 +16,7 @@ async function start(settings: SettingsInput, users?: UserOptions) {
     users && { users },
   )
   await node.start()
-  onTestFinished(() => node.stop())
+  onTestFinished(() => stopNow(node))
   const rows = collectRows(node)
   return {
     node,

@@ -8,7 +8,13 @@
  * happens.
  */
 
-import { DeadlineQueue, LinkedList, type Tracer, type TraceSpan } from '../../base/index.ts'
+import {
+  type Cancel,
+  DeadlineQueue,
+  LinkedList,
+  type Tracer,
+  type TraceSpan,
+} from '../../base/index.ts'
 import {
   bareRequest,
   CALLER_DISCONNECTED,
@@ -62,10 +68,8 @@ export interface ExecutorSnapshot {
   readonly commands_total: number
 }
 
-/** Only calls that the node's own process makes have no connection. */
-function isOwnCaller({ connectionId }: RequestSource['caller']): boolean {
-  return connectionId === ''
-}
+/** What a stopping node may know and do about a request. */
+export type RunningRequest = Pick<RequestRun, 'answered' | 'isStreaming' | 'request' | 'stop'>
 
 export class Executor {
   /** The calls that pass no executor, but count as requests of this node. */
@@ -75,8 +79,7 @@ export class Executor {
   /** The state that all running requests share. */
   readonly #host: RunHost
   #isStopping = false
-  /** Set by {@link refuseOutside}. Returns true for the functions that outside callers lost. */
-  #isClosedToOutside: ((fun: string) => boolean) | undefined
+  readonly #refusals = new Set<(source: RequestSource, fun: string) => boolean>()
 
   constructor(deps: ExecutorDeps, options: ExecutorOptions) {
     const { clock, log, timers } = deps.env
@@ -204,7 +207,12 @@ export class Executor {
    * @param inFlight Those of one source. By default, all are returned.
    */
   requests(inFlight: LinkedList<object> = this.#host.running): readonly RpcRequest[] {
-    return inFlight.values().map((run) => (run as RequestRun).request)
+    return this.runs(inFlight).map(({ request }) => request)
+  }
+
+  /** Like {@link requests}, with the state of each. */
+  runs(inFlight: LinkedList<object> = this.#host.running): readonly RunningRequest[] {
+    return inFlight.values() as readonly RequestRun[]
   }
 
   /**
@@ -229,17 +237,10 @@ export class Executor {
     this.#isStopping = true
   }
 
-  /**
-   * Like {@link refuseMore}, but only for some functions, and not for the node's own application.
-   * @returns The requests for those functions that are running now.
-   */
-  refuseOutside(
-    isClosed: (fun: string) => boolean,
-  ): readonly Pick<RequestRun, 'answered' | 'isStreaming' | 'stop'>[] {
-    this.#isClosedToOutside = isClosed
-    return [...this.#host.running.values()].filter(({ request }) =>
-      request.cmds.some(({ fun }) => isClosed(fun)),
-    )
+  /** Like {@link refuseMore}, but only for some calls, and until it is cancelled. */
+  refuse(isRefused: (source: RequestSource, fun: string) => boolean): Cancel {
+    this.#refusals.add(isRefused)
+    return () => void this.#refusals.delete(isRefused)
   }
 
   get isStopping(): boolean {
@@ -287,12 +288,8 @@ export class Executor {
 
   /** Returns the error with which a new request is refused, or undefined if it is accepted. */
   #refusal(source: RequestSource, cmds: readonly Command[]): RpcErrorObject | undefined {
-    const { caller, inFlight } = source
-    const isClosed = this.#isClosedToOutside
-    if (
-      this.#isStopping ||
-      (isClosed && !isOwnCaller(caller) && cmds.some(({ fun }) => isClosed(fun)))
-    )
+    const { inFlight } = source
+    if (this.#isStopping || (this.#refusals.size > 0 && this.#isRefused(source, cmds)))
       return overloaded('the node is stopping', 1)
     const { requestsInFlightMax: max } = this.#options
     if (inFlight.size < max) return undefined
@@ -302,6 +299,10 @@ export class Executor {
     const { meters } = this.#deps
     meters?.admissions.refused('requests', meters.originOf(source).program, 'limit', why)
     return overloaded(why, RETRY_AFTER_SECONDS)
+  }
+
+  #isRefused(source: RequestSource, cmds: readonly Command[]): boolean {
+    return [...this.#refusals].some((isRefused) => cmds.some(({ fun }) => isRefused(source, fun)))
   }
 
   #start(run: RequestRun): void {

@@ -18,6 +18,7 @@ const OWN_CLASSES = new Map<string, OwnClass>([
   ['JobResultError', { code: /^invalid_job_result$/, advice: withoutQuotation }],
   ['NoMajorityError', { code: /^no_majority$/ }],
   ['NoQueueNodeError', { code: /^no_queue_node$/ }],
+  ['NoStorageError', { code: /^no_storage$/ }],
   ['NotStoredError', { code: /^not_stored$/ }],
   ['QueueNotFoundError', { code: /^queue_not_found$/ }],
   ['RpcError', { code: /^forbidden$/, advice: refusedRight }],

@@ -4,7 +4,7 @@
  */
 
 import type { Coordination, LogScope } from '../../../core/base/index.ts'
-import { RawJson } from '../../../core/wire/index.ts'
+import { NoStorageError, RawJson } from '../../../core/wire/index.ts'
 import type { LocalQueueStorage, StoredQueue } from '../../storage/index.ts'
 import type {
   QueueConfig,
@@ -51,6 +51,8 @@ export interface LocalCatalogDeps extends QueuesDeps {
     readonly claimOnMachine?: ((key: string, dueMs: number) => Promise<boolean>) | undefined
     coordination(): Coordination | undefined
   }
+  /** If true, `create` throws `NoStorageError`. Every new queue of the node passes there. */
+  readonly refusesQueues?: boolean | undefined
   /**
    * Returns the storage for queues. It is called when the first queue is needed. If it is omitted
    * or returns undefined, queues are kept only in memory.
@@ -129,6 +131,7 @@ export class LocalCatalog implements QueueCatalog {
 
   create(name: string, given: Partial<QueueConfig> = {}): boolean {
     const config = this.open.configOf(name, given)
+    if (this.#deps.refusesQueues) throw new NoStorageError(`queue '${name}'`)
     this.restore()
     const isTaken = this.open.get(name) !== undefined || this.#released.has(name)
     if (isTaken || !this.open.hasRoomFor(name)) return false

@@ -6,6 +6,7 @@ import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { ClusterSendInit } from './cross-cluster/cluster-send-options.ts'
 import type { QueueFederation, RemoteSendInit } from './federation.ts'
 import type { OnDemandSends } from './on-demand-sends.ts'
+import type { RemoteCreations } from './remote-creations.ts'
 
 /** The components that reach the queues of other nodes. */
 export interface QueueWay {
@@ -23,10 +24,13 @@ export class FabricQueues {
   readonly #clusterId: string
   /** Set by `connect`. */
   #way: QueueWay | undefined
+  /** Set only if this node may not hold queues. */
+  readonly creations: RemoteCreations | undefined
 
-  constructor(registry: QueueRegistry, clusterId: string) {
+  constructor(registry: QueueRegistry, clusterId: string, creations?: RemoteCreations) {
     this.#registry = registry
     this.#clusterId = clusterId
+    this.creations = creations
   }
 
   /** Called when the node joins the fabric. */
@@ -49,10 +53,21 @@ export class FabricQueues {
   ): Promise<QueueSendResult> {
     const { way } = this
     const { federation } = way
+    const creating = this.creations && this.#createFor(name, this.creations, init)
+    if (creating !== undefined) await creating
     // The queue may have been created a moment ago on a linked node.
     if (this.#registry.get(name) === undefined && federation.directory.announced(name).length === 0)
       await Promise.all([way.synced(name), this.#registry.lookFor(name)])
     return federation.send(name, payload, init, isVisible)
+  }
+
+  /** Later messages wait for a creation that is under way, so that they keep their order. */
+  #createFor(name: string, creations: RemoteCreations, init?: RemoteSendInit) {
+    const { targetCluster = this.#clusterId } = init ?? {}
+    if (!this.#registry.autoCreates || targetCluster !== this.#clusterId) return undefined
+    const isAnnounced = this.way.federation.directory.announced(name).length > 0
+    if (isAnnounced) return creations.pending(name)
+    return creations.create(name, () => this.isKnown(name, 0))
   }
 
   /** Sends a message to the queues with this name in several clusters. */

@@ -195,6 +195,8 @@ export class FabricAccess extends QueueAccess {
   }
 
   override async create(name: string): Promise<void> {
+    const { creations } = this.#deps.anywhere
+    if (creations !== undefined) return creations.create(name)
     if (await this.#deps.queues.create(name)) await this.#deps.claims?.claim(name)
   }
 

@@ -119,18 +119,22 @@ export class JoinedQueues {
     return this.#served()?.merging
   }
 
+  /** Whether the node has seeds, but no link to another node of its cluster. */
+  get awaitsSeeds(): boolean {
+    const { connect, peers } = this.#host.settings
+    return (peers.length > 0 || connect != null) && this.fabric.siblings().length === 0
+  }
+
   /**
    * Learns which queues the cluster has, including those whose nodes are unreachable. A node that
    * has just started calls this before it creates a queue, so that it rarely creates a duplicate.
    * It also keeps the application from sending to a queue that is about to be set aside.
    */
   async catchUp(): Promise<void> {
-    const { env, settings } = this.#host
+    const { env } = this.#host
     if (this.#served()?.claims === undefined) return
-    const hasSeeds = settings.peers.length > 0 || settings.connect != null
     const isEarly = () => env.clock.monotonic() - this.#joinedMs < FIRST_LINK_MS
-    const awaitsLink = () => hasSeeds && this.fabric.siblings().length === 0 && isEarly()
-    while (awaitsLink() || this.merging?.mayBeReplaced)
+    while ((this.awaitsSeeds && isEarly()) || this.merging?.mayBeReplaced)
       await new Promise<void>((resolve) => env.timers.after(FIRST_LINK_POLL_MS, resolve))
     await this.fabric.synced()
     const siblings = this.fabric.siblings()

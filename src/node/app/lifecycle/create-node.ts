@@ -64,8 +64,8 @@ import {
   type Urls,
 } from '../../host/systems/definitions.ts'
 import { refuseLeftStorage } from '../multiprocess/left-storage.ts'
-import { isProduction, refuseInProduction } from './development.ts'
 import type { Node, NodeDeps } from './node-api.ts'
+import { checkProduction } from './production.ts'
 import { RunningNode } from './running-node.ts'
 import type { TypedNode } from './typed-node.ts'
 
@@ -158,20 +158,7 @@ export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {})
   const declarations = declarationsOf(deps.systems)
   const originOf: SettingOrigin = (path) =>
     (memberAt(input, ...path.map(camelCase)) ?? null) === null ? null : 'the program'
-  const resolved = resolveSettings(input, declarations)
-  const warnings = [...resolved.warnings, ...missingDatabase(input, resolved.settings, deps)]
-  return assemble({ ...resolved, warnings, originOf }, declarations, deps)
-}
-
-/** Notices a deploy that lacks the variable from which the program reads its database's URL. */
-function missingDatabase(input: SettingsInput, settings: Settings, deps: NodeDeps): string[] {
-  const { databaseUrl: url } = input
-  const isMissing = 'databaseUrl' in input && (url === undefined || url === '')
-  if (!isMissing || settings.persistenceConfig !== null) return []
-  if (!isProduction(deps.environment ?? process.env)) return []
-  return [
-    'databaseUrl is undefined or empty although NODE_ENV is production, so queues, jobs and runs are kept in memory, and are lost when this process ends: set the variable that the program reads, or leave the option out',
-  ]
+  return assemble({ ...resolveSettings(input, declarations), originOf }, declarations, deps)
 }
 
 /**
@@ -216,8 +203,7 @@ async function assemble(
   checkDeps(deps)
   const substitute = substituteFor({ contract, encryption: deps.encryption })
   if (substitute !== undefined) return substitute as Node
-  if (resolved.settings.development)
-    [process.env, deps.environment ?? {}].forEach(refuseInProduction)
+  const refusesQueues = checkProduction(resolved.settings, deps)
   const own = await withAddress(withStrictErrors(resolved.settings, deps), deps)
   const supervised =
     mayBeSupervised(deps) && isSupervisedProcess()
@@ -259,6 +245,7 @@ async function assemble(
       network,
       machine,
       passiveStorage,
+      refusesQueues,
       createMeters,
       release:
         settings.release ?? (network === undefined ? releaseIn(deps.environment) : undefined),

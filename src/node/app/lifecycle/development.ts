@@ -3,21 +3,6 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { Cancel, LogScope } from '../../../core/base/index.ts'
 import { DEVELOPMENT_URL_FILE, developmentUrl } from '../../../core/files/index.ts'
-import { InvalidOptionError } from '../../../core/wire/index.ts'
-
-type Variables = Readonly<Record<string, string | undefined>>
-
-export function isProduction({ NODE_ENV }: Variables): boolean {
-  return NODE_ENV?.trim().toLowerCase() === 'production'
-}
-
-/** @throws {InvalidOptionError} If the environment is that of production. */
-export function refuseInProduction(variables: Variables): void {
-  if (!isProduction(variables)) return
-  throw new InvalidOptionError(
-    'the setting development lets every local process read payloads and change the node, so it is refused while NODE_ENV is production: turn it on only for your development server',
-  )
-}
 
 /**
  * Tells the developer and the command line where the node is.

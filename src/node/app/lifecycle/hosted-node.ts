@@ -53,6 +53,8 @@ export interface HostedLifecycle {
   endPolls(): void
   /** Lets `start` fail if the database is down, instead of waiting for it. */
   skipDatabaseWait(): void
+  /** Lets `stop` abort the running calls, instead of waiting for them. */
+  skipCallWait(): void
   /** A node that stops awaits these after its consumers. They must not reject. */
   readonly cleanUps: Set<() => Promise<void>>
   /** The log for failures of the application's hooks. */

@@ -63,7 +63,7 @@ export interface NodeDeps {
   readonly logger?: ApplicationLogger | undefined
   /**
    * The environment variables from which the `MPREG_DEBUG_*` switches are read. Default:
-   * `process.env`.
+   * `process.env`. The node is in production if `NODE_ENV` says so here or in `process.env`.
    */
   readonly environment?: Readonly<Record<string, string | undefined>> | undefined
   /** Custom systems, which the node runs alongside built-in ones such as queues and discovery. */
@@ -346,8 +346,9 @@ export interface Node extends NamedSystems, Presence, ServerMethods {
    */
   stopOnSignals(options: StopOptions): void
   /**
-   * Stops the node. It waits for its consumers' handlers, stops accepting requests, gives running
-   * requests half a second to finish, and closes every connection. Calling it again is harmless.
+   * Stops the node. It waits for its consumers' handlers, refuses new calls, waits for the running
+   * ones, and closes every connection. Handlers and calls get 30 s, or `drainSeconds` if that is
+   * longer. Calling it again is harmless.
    */
   stop(): Promise<void>
 }

@@ -43,6 +43,7 @@ import {
   type RegisteredFunction,
   RegistrationError,
   type RunningCall,
+  type RunningRequest,
   withCheckedArguments,
   withSchemas,
 } from '../../../core/rpc/index.ts'
@@ -88,7 +89,6 @@ import {
   debugSnapshot,
   drained,
   endForRestart,
-  finishCalls,
   type GivenSettings,
   type HostDeps,
   joiningOf,
@@ -776,22 +776,53 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#host.storage.wait.giveUp()
   }
 
+  skipCallWait(): void {
+    this.#host.finishingCalls.skipWait()
+  }
+
   #finishHandlers(): Promise<void> {
-    const secondsMax = this.#init.supervised?.handlerSecondsLeft()
+    const secondsMax = this.#init.supervised?.workSecondsLeft()
     return finishHandlers(this.#env, this.#client, this.settings.drainSeconds, secondsMax)
+  }
+
+  /** Returns undefined if there is nothing to wait for. */
+  #finishCalls(beganMs: number, runs: readonly RunningRequest[]): Promise<void> | undefined {
+    if (runs.length === 0) return undefined
+    const secondsMax = this.#init.supervised?.workSecondsLeft()
+    return this.#host.finishingCalls.finish(runs, beganMs, secondsMax)
+  }
+
+  /**
+   * A call may wait for a job. If no other node could consume that job, the consumers keep working
+   * until the calls that are running now have ended.
+   */
+  #finishCallsBeforeConsumers(beganMs: number): Promise<void> | undefined {
+    if (this.#client.consumers.length === 0 || this.#hasSiblings()) return undefined
+    const calls = this.#host.finishingCalls.running().filter(({ isStreaming }) => !isStreaming)
+    return this.#finishCalls(beganMs, calls)
+  }
+
+  /** Refuses the calls of clients and other nodes. A running call may still make calls. */
+  #finishOutsideCalls(beganMs: number): Promise<void> | undefined {
+    const { drain, finishingCalls } = this.#host
+    finishingCalls.refuse(({ caller }) => caller.connectionId !== '')
+    const finishing = this.#finishCalls(beganMs, finishingCalls.running())
+    // Other nodes must stop choosing this one even without `drain_seconds`, since it now refuses.
+    if (finishing !== undefined && this.#hasSiblings()) drain.set(true)
+    return finishing
   }
 
   /** See `HostedLifecycle` in hosted-node.ts. */
   async finishWork(): Promise<void> {
     if (this.#state !== 'running') return
-    const { declarations, drain, executor } = this.#host
-    const { drainSeconds } = this.settings
+    const { drain } = this.#host
+    const beganMs = this.#env.clock.monotonic()
+    await this.#finishCallsBeforeConsumers(beganMs)
     await Promise.all([this.#finishHandlers(), this.#leaveService()])
-    // Other nodes must stop choosing this one even without `drain_seconds`, since it now refuses.
+    // The framework's own hooks may take long, and the node refuses calls meanwhile.
     if (this.#hasSiblings()) drain.set(true)
     drain.hasLeftService = true
-    const isBuiltin = (name: string) => declarations.builtins.isBuiltin(name)
-    await finishCalls(this.#env, executor, { drainSeconds, isBuiltin })
+    await this.#finishOutsideCalls(beganMs)
   }
 
   /**
@@ -814,18 +845,29 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.skipDatabaseWait()
     // Wait for a start that is in progress. A start that failed has already cleaned up.
     await this.#starting?.catch(() => {})
-    const { executor, systems } = this.#host
+    const { executor, finishingCalls, systems } = this.#host
+    const beganMs = this.#env.clock.monotonic()
     const wasRunning = this.#state === 'running'
     const { supervised } = this.#init
     if (wasRunning && supervised !== undefined) await supervised.leave()
+    const earlyCalls = this.#finishCallsBeforeConsumers(beganMs)
+    if (earlyCalls) await earlyCalls
     const hasConsumers = this.#client.consumers.length > 0
     const handlers = hasConsumers && this.#finishHandlers()
-    if (this.#programStop?.ended !== undefined) await this.#programStop.finishWork(handlers)
+    const signalled = this.#programStop?.ended && this.#programStop
+    if (signalled) await signalled.stopWorkers(handlers)
     const leaving = wasRunning && this.#leaveService()
     if (leaving) await leaving
     // Handlers may keep calling, publishing and sending until they finish.
     if (handlers) await handlers
+    const calls = this.#finishOutsideCalls(beganMs)
+    if (signalled) await signalled.closeClients(calls)
+    if (calls) await calls
     for (const cleanUp of this.cleanUps) await cleanUp()
+    // The application may have begun further calls meanwhile, and could do so for ever.
+    finishingCalls.refuse(() => true)
+    const ownCalls = this.#finishCalls(beganMs, finishingCalls.running())
+    if (ownCalls) await ownCalls
     for (const finishing of systems.finishWork()) await finishing
     const handedOver = this.#monitoring?.leave()
     if (handedOver) await handedOver

@@ -1,7 +1,8 @@
 /**
  * Shuts an application down on SIGINT or SIGTERM. Each part stops before the parts that it depends
- * on: web servers, workers, clients, the node, the application's cleanup, and finally the process.
- * The other nodes get a goodbye message, so they do not treat this node as lost.
+ * on: web servers, workers, running calls, clients, the node, the application's cleanup, and
+ * finally the process. The other nodes get a goodbye message, so they do not treat this node as
+ * lost.
  *
  * Signals arrive in real time, so this file uses the process's timers rather than those of an
  * `Env`.
@@ -40,7 +41,7 @@ export interface StopOptions {
    * while these stop. The node's own consumers stop at the same time and need not be listed.
    */
   readonly workers?: readonly StopStep[] | undefined
-  /** Clients, which are closed before the node drains and stops. */
+  /** Clients, which are closed when the node's running calls have ended, before it stops. */
   readonly clients?: readonly StopStep[] | undefined
   /**
    * Steps that run after the node has stopped. Use them for resources that its functions need, such
@@ -137,15 +138,22 @@ export class ProgramStop {
   }
 
   /**
-   * Stops the workers and clients. The node calls this after a signal, before it drains. A
-   * framework may stop the node as part of closing its server and wait for that, so the servers
-   * count as done from this point on.
-   * @param ownConsumers Resolves when the node's own consumers have finished. They may still need
-   *   the clients.
+   * Stops the workers. The node calls this after a signal, before it drains. A framework may stop
+   * the node as part of closing its server and wait for that, so the servers count as done from
+   * this point on.
+   * @param ownConsumers Resolves when the node's own consumers have finished.
    */
-  async finishWork(ownConsumers: Promise<void> | false): Promise<void> {
+  async stopWorkers(ownConsumers: Promise<void> | false): Promise<void> {
     this.#serversDone.resolve()
     await this.#waitHalf('workers', Promise.all([ownConsumers, this.#runList('workers')]))
+    this.#waitingFor = 'the node'
+  }
+
+  /**
+   * @param calls Resolves when the node's running calls, which may need the clients, have ended.
+   */
+  async closeClients(calls: Promise<void> | undefined): Promise<void> {
+    if (calls !== undefined) await this.#waitHalf('calls', calls)
     await this.#waitHalf('clients', this.#runList('clients'))
     this.#waitingFor = 'the node'
   }
@@ -273,7 +281,7 @@ export class ProgramStop {
   }
 
   /** Waits for `done` for at most half of the remaining time. Resolves with false on timeout. */
-  async #waitHalf(list: List, done: Promise<unknown>): Promise<boolean> {
+  async #waitHalf(list: List | 'calls', done: Promise<unknown>): Promise<boolean> {
     this.#waitingFor = list
     const waitMs = (this.#deadlineMs - performance.now()) / 2
     const overdue = Promise.withResolvers<boolean>()

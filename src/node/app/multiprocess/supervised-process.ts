@@ -263,8 +263,8 @@ export class SupervisedProcess implements MachineView {
     return this.#leaving
   }
 
-  /** How much longer the node may wait for the handlers of its consumers. */
-  handlerSecondsLeft(): number {
+  /** How much longer the node may wait for its calls and handlers. */
+  workSecondsLeft(): number {
     return Math.max(1, Math.round((this.#exitAtMs - CLEANUP_MS - performance.now()) / 1000))
   }
 

@@ -8,11 +8,8 @@ import { counted, type Env, withTimeLimit } from '../../../core/base/index.ts'
 import type { Contract } from '../../../core/client/contract/contract.ts'
 import { ownProgram } from '../../../core/platform/program-name.ts'
 import { InProcessClient } from '../../client/in-process-client.ts'
-import type { NodeHost } from '../../host/index.ts'
+import { type NodeHost, WORK_SECONDS_MIN } from '../../host/index.ts'
 import { OwnRequests, type OwnRequestsHost } from './own-requests.ts'
-
-/** The minimum time that running handlers get to finish when their node stops. */
-const HANDLER_SECONDS_MIN = 30
 
 /**
  * @param isReal False for a simulated node, whose behaviour must not depend on the real process.
@@ -49,7 +46,7 @@ export async function finishHandlers(
   drainSeconds: number,
   secondsMax = Number.POSITIVE_INFINITY,
 ): Promise<void> {
-  const seconds = Math.min(Math.max(drainSeconds, HANDLER_SECONDS_MIN), secondsMax)
+  const seconds = Math.min(Math.max(drainSeconds, WORK_SECONDS_MIN), secondsMax)
   const stop = (): Promise<void> => client.stopConsumers()
   await withTimeLimit(timers, seconds * 1000, stop, () => new Error('too late')).catch(() => {
     for (const { queue, running } of client.consumers)

@@ -10,10 +10,10 @@ import {
 } from '../../../core/transport/index.ts'
 import { POLL_FUNCTIONS } from '../../../core/wire/index.ts'
 import type { NodeHost, RunningFabric } from '../../host/index.ts'
-import { connectionLimits } from '../../host/index.ts'
+import { connectionLimits, WORK_SECONDS_MIN } from '../../host/index.ts'
 
-/** How long a closing server waits for the calls of a client. */
-const CALLS_END_MS = 5_000
+/** How long a closing server waits for a client's streams, which may be endless. */
+const STREAMS_END_MS = 5_000
 const POLL_INTERVAL_MS = 20
 
 export class LiveClients {
@@ -50,20 +50,27 @@ export class LiveClients {
   }
 
   /**
-   * Closes each connection as soon as it has no running call. Resolves when all are closed, or
-   * after {@link reopen}.
+   * Refuses new calls, and closes each connection as soon as it has no running call. Resolves when
+   * all are closed, or after {@link reopen}.
    */
   close(): Promise<void> {
-    const { clock, timers } = this.#host.env
-    const deadlineMs = clock.monotonic() + CALLS_END_MS
+    const { env, finishingCalls, settings } = this.#host
+    const { clock, timers } = env
+    const beganMs = clock.monotonic()
+    const callsEndMs = Math.max(settings.drainSeconds, WORK_SECONDS_MIN) * 1000
     this.#isClosed = true
+    // A client whose calls overlap would otherwise never be idle.
+    const acceptAgain = finishingCalls.refuse(
+      ({ caller }) => this.#isClosed && this.has(caller.connectionId),
+    )
     return new Promise((resolve) => {
       const look = (): void => {
         if (!this.#isClosed || this.#upgrades.connections.size === 0) {
+          acceptAgain()
           resolve()
           return
         }
-        this.#closeIdle(clock.monotonic() >= deadlineMs)
+        this.#closeIdle(clock.monotonic() - beganMs, callsEndMs)
         timers.after(POLL_INTERVAL_MS, look)
       }
       // The first check is deferred, because a call that closes the server counts as running only
@@ -76,12 +83,16 @@ export class LiveClients {
     this.#isClosed = false
   }
 
-  #closeIdle(isOverdue: boolean): void {
+  #closeIdle(waitedMs: number, callsEndMs: number): void {
     for (const { connection, inFlight, machineCalls } of this.#host.sessions) {
       if (!this.has(connection.id)) continue
       const calls = this.#host.executor.requests(inFlight).flatMap(({ cmds }) => cmds)
       const isIdle =
         calls.every(({ fun }) => POLL_FUNCTIONS.includes(fun)) && machineCalls?.hasDeferred !== true
+      const hasCall =
+        machineCalls?.hasDeferred === true ||
+        this.#host.finishingCalls.running(inFlight).some(({ isStreaming }) => !isStreaming)
+      const isOverdue = waitedMs >= (hasCall ? callsEndMs : STREAMS_END_MS)
       // This close reason tells a client that its unanswered calls have not run, so it may send
       // them elsewhere.
       if (isIdle) connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)

@@ -50,6 +50,7 @@ import type { Declarations } from '../systems/declarations.ts'
 import { namedSystems } from '../systems/definitions.ts'
 import { Systems } from '../systems/systems.ts'
 import { Drain } from './drain.ts'
+import { FinishingCalls } from './finishing-calls.ts'
 import { createNodeStorage, type StoragePlace } from './node-storage.ts'
 
 export interface HostDeps {
@@ -73,6 +74,7 @@ export interface HostDeps {
   readonly keyring?: Keyring | undefined
   /** The open storage of a passive node. */
   readonly passiveStorage?: QueueStorage | undefined
+  readonly refusesQueues: boolean
   /** Undefined if monitoring is disabled. */
   readonly createMeters: ((deps: MetersDeps) => Meters) | undefined
 }
@@ -133,6 +135,7 @@ export class NodeHost {
   readonly executor: Executor
   readonly systems: Systems
   readonly drain: Drain
+  readonly finishingCalls: FinishingCalls
   /** The settings whose values an operator has replaced, each with the name of that action. */
   readonly replacedSettings = new Map<string, string>()
   readonly release: string | undefined
@@ -218,6 +221,12 @@ export class NodeHost {
     this.errorAnswers = new ErrorAnswers(env.clock, this.work)
     this.executor = this.#createExecutor()
     this.systems = this.#createSystems(deps)
+    this.finishingCalls = new FinishingCalls({
+      env,
+      executor: this.executor,
+      drainSeconds: settings.drainSeconds,
+      isBuiltin: builtins.isBuiltin,
+    })
     this.drain = new Drain({
       clock: env.clock,
       executor: this.executor,
@@ -371,7 +380,7 @@ export class NodeHost {
     )
   }
 
-  #createSystems({ isFromWeb, isGiven, keyring }: HostDeps): Systems {
+  #createSystems({ isFromWeb, isGiven, keyring, refusesQueues }: HostDeps): Systems {
     const { env, exchange, publications, settings, visibility } = this
     const machine = machineViews.get(settings)
     const call = createOwnCalls(this.executor, env.random, settings.clusterId, () => this.ownOrigin)
@@ -393,6 +402,7 @@ export class NodeHost {
       isFromWeb,
       isGiven,
       isPassive: this.isPassive,
+      refusesQueues,
       keyring,
       isBuiltin: this.declarations.builtins.isBuiltin,
       visibility,

@@ -36,6 +36,7 @@ export class Stage {
       monitoringEnabled: false,
       gossipInterval: GOSSIP_INTERVAL_SECONDS,
       logLevel: 'CRITICAL',
+      persistenceConfig: { mode: 'memory' },
       ...settings,
     })
     this.#nodes.push(node)

@@ -52,6 +52,7 @@ export function tourSettings(
     name,
     clusterId: cluster,
     resources: [...resources],
+    persistenceConfig: { mode: 'memory' },
     ...(hasQueues && {
       enableDefaultQueue: true,
       persistenceConfig: { mode: 'sqlite', dataDir: join(directory, name) },

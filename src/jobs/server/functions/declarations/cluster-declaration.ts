@@ -9,7 +9,7 @@
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import { isTransientError } from '../../../../core/base/index.ts'
 import type { Call } from '../../../../core/rpc/index.ts'
-import { errorLine, type QueueEntry } from '../../../../core/wire/index.ts'
+import { errorLine, NoStorageError, type QueueEntry } from '../../../../core/wire/index.ts'
 import type { QueueConfig, QueueDeclared } from '../../../wire/index.ts'
 import { TooManyQueuesError } from '../../front/errors.ts'
 import type { Queue } from '../../front/queue.ts'
@@ -109,10 +109,21 @@ export class ClusterDeclaration {
       if (answer.is_set_aside !== true) return answer
     }
     if (obstacle !== undefined) return this.#deferred(obstacle)
+    if (this.#deps.host.refusesQueues) return this.#withoutStorage(declaration)
     const creator = await creators.ask(fabric, name, call)
     return creator === fabric.nodeId
       ? this.#create(declaration)
       : this.#passOn(declaration, creator)
+  }
+
+  /**
+   * A node whose seeds are all down cannot know whether one of them has a storage, so it waits.
+   * @throws {NoStorageError} If it has no seeds, or has joined its cluster.
+   */
+  #withoutStorage({ name }: Declaration): QueueDeclared {
+    const refusal = new NoStorageError(`queue '${name}'`)
+    if (this.#access.joined?.awaitsSeeds !== true) throw refusal
+    return this.#deferred(`no other node can be reached, and ${refusal.message}`)
   }
 
   async #create(declaration: Declaration): Promise<QueueDeclared> {

@@ -1,0 +1,125 @@
+/**
+ * In production, a node holds confirmed state only in a storage, or in memory that it has chosen.
+ */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { createNode, type Node, type SettingsInput } from '../../../src/index.ts'
+import { createTestFabric } from '../../../src/testing.ts'
+
+const REFUSAL = /has no storage/
+const BASE = {
+  port: 0,
+  monitoringEnabled: false,
+  logLevel: 'CRITICAL',
+  // With this preset, a first message or job creates its queue.
+  queuePreset: 'standard',
+} as const
+
+beforeEach(() => void vi.stubEnv('NODE_ENV', 'production'))
+afterEach(() => void vi.unstubAllEnvs())
+
+function folder(): string {
+  const path = mkdtempSync(join(tmpdir(), 'mpreg-production-'))
+  onTestFinished(() => rmSync(path, { recursive: true, force: true }))
+  return path
+}
+
+async function created(settings: SettingsInput = {}): Promise<Node> {
+  const node = await createNode({ ...BASE, ...settings })
+  onTestFinished(() => node.stop())
+  return node
+}
+
+async function started(settings: SettingsInput = {}): Promise<Node> {
+  const node = await created(settings)
+  await node.start()
+  return node
+}
+
+const queuesOf = (node: Node) => node.queues?.list().map(({ name }) => name) ?? []
+
+const CREATIONS: [string, (node: Node) => Promise<unknown>][] = [
+  ['a declaration', (node) => node.declareQueue('mails')],
+  ['a first message', (node) => node.send('mails', 1)],
+  ['a first job', (node) => node.submit('mails', 1)],
+  ['a workflow', (node) => node.workflow('order', () => 1).ready],
+]
+
+describe('a node without a storage', () => {
+  it.for<[string, (node: Node) => Promise<unknown>]>([
+    ...CREATIONS,
+    ['a call of queue_create', (n) => n.callWith({ kwargs: { queue_name: 'a' } }, 'queue_create')],
+  ])('refuses %s', async ([, create]) => {
+    const node = await started({ enableDefaultQueue: true })
+
+    await expect(create(node)).rejects.toThrow(REFUSAL)
+    expect(queuesOf(node)).toEqual([])
+  })
+
+  it.for<SettingsInput>([
+    {},
+    { databaseUrl: undefined },
+    { databaseUrl: '' },
+    { persistenceConfig: {} },
+    { persistenceConfig: { dataDir: undefined } },
+    { persistenceConfig: { dataDir: '' } },
+    { persistenceConfig: { postgresUrl: '' } },
+    { persistenceConfig: { mode: 'off' } },
+  ])('does not start with a workflow and %o', async (settings) => {
+    const node = await created(settings)
+    node.workflow('order', () => 1)
+
+    await expect(node.start()).rejects.toThrow(REFUSAL)
+  })
+
+  it('refuses a ledger and personal tokens, unless it chooses memory', async () => {
+    const key = join(folder(), 'token.key')
+    writeFileSync(key, 'ab'.repeat(32), { mode: 0o600 })
+
+    for (const settings of [{ enableLedger: true }, { tokenKeyFiles: [key] }]) {
+      await expect(started(settings)).rejects.toMatchObject({ code: 'no_storage' })
+      await started({ ...settings, persistenceConfig: { mode: 'memory' } })
+    }
+  })
+
+  it.for(CREATIONS)('leaves the queue of %s to a node with a storage', async ([, create]) => {
+    const persistenceConfig = { dataDir: folder() }
+    const keeper = await started({ enableDefaultQueue: true, persistenceConfig })
+    const worker = await started({ enableDefaultQueue: true, peers: [keeper.url] })
+
+    await create(worker)
+
+    expect([queuesOf(worker), queuesOf(keeper).length]).toEqual([[], 1])
+  })
+
+  it('keeps the order of the messages that create a queue on another node', async () => {
+    const persistenceConfig = { dataDir: folder() }
+    const keeper = await started({ enableDefaultQueue: true, persistenceConfig })
+    const worker = await started({ enableDefaultQueue: true, peers: [keeper.url] })
+    const [sends, received] = [[] as Promise<unknown>[], [] as unknown[]]
+    const numbers = Array.from({ length: 30 }, (_, n) => n)
+
+    for (const n of numbers) {
+      sends.push(worker.send('mails', n))
+      await new Promise(setImmediate)
+    }
+    await Promise.all(sends)
+    worker.consume('mails', ({ payload }) => void received.push(payload), { concurrency: 1 })
+
+    await expect.poll(() => received).toEqual(numbers)
+  })
+})
+
+it('a node that chooses memory holds queues', async () => {
+  const node = await started({ persistenceConfig: { mode: 'memory' } })
+  await node.declareQueue('mails')
+  expect(queuesOf(node)).toEqual(['mails'])
+})
+
+it('the nodes of a test fabric hold queues', async () => {
+  using fabric = await createTestFabric({ nodes: 1 })
+  await fabric.settle(fabric.node(0).declareQueue('mails'))
+  expect(queuesOf(fabric.node(0))).toEqual(['mails'])
+})

@@ -1,0 +1,116 @@
+/** A call that is running when its node stops gets the time to finish, as a queue handler does. */
+import { expect, it } from 'vitest'
+import type { SettingsInput } from '../../../src/index.ts'
+import { createTestFabric } from '../../../src/testing.ts'
+
+async function setUp(nodes: number, settings: SettingsInput = {}) {
+  const fabric = await createTestFabric({
+    nodes,
+    settings: { rpcRequestTimeoutSeconds: 600, ...settings },
+  })
+  const node = fabric.node(0)
+  const began: number[] = []
+  /** Resolves after this much virtual time, which only `run` advances. */
+  const sleepers = new Map<() => void, number>()
+  let nowMs = 0
+  const sleep = (ms: number) => new Promise<void>((wake) => sleepers.set(wake, nowMs + ms))
+  fabric.register(0, 'credit', () => 'credited')
+  fabric.register(0, 'transfer', async (ms: number) => {
+    began.push(ms)
+    await sleep(ms)
+    return node.call('credit')
+  })
+  async function run(ms: number): Promise<void> {
+    for (const lastMs = nowMs + ms; nowMs < lastMs; nowMs += 100) {
+      for (const [wake, dueMs] of sleepers) if (dueMs <= nowMs && sleepers.delete(wake)) wake()
+      await fabric.advance(100)
+    }
+  }
+  /** Resolves with the number of seconds that the stop has taken. */
+  async function stop(): Promise<number> {
+    const beganMs = nowMs
+    void node.stop()
+    while (node.state !== 'stopped') await run(100)
+    return (nowMs - beganMs) / 1000
+  }
+  await run(1_000)
+  return { fabric, node, began, sleep, run, stop, [Symbol.dispose]: () => fabric.close() }
+}
+
+const outcomeOf = (call: Promise<unknown>) => call.catch((error: Error) => error.message)
+
+it.for([1, 2].flatMap((nodes) => [0, 2, 30].map((drainSeconds) => ({ nodes, drainSeconds }))))(
+  'the calls of clients, nodes and the application finish with %o',
+  async ({ drainSeconds, nodes }) => {
+    using world = await setUp(nodes, { drainSeconds })
+    const { fabric, node } = world
+    const callers = [node, fabric.node(nodes - 1), await fabric.client(0)]
+    const calls = callers.map((caller) => outcomeOf(caller.call('transfer', 8_000)))
+    await world.run(500)
+
+    expect(await world.stop()).toBeLessThan(10)
+    expect(await fabric.settle(Promise.all(calls))).toEqual(['credited', 'credited', 'credited'])
+  },
+)
+
+it('an idle node stops at once', async () => {
+  using world = await setUp(1, { drainSeconds: 30 })
+  expect(await world.stop()).toBeLessThan(0.5)
+})
+
+it.for([
+  [0, 30],
+  [45, 45],
+] as const)('with drainSeconds %i, a call fails after %i s', async ([drainSeconds, seconds]) => {
+  using world = await setUp(1, { drainSeconds })
+  const call = outcomeOf(world.node.call('transfer', 500_000))
+
+  expect(Math.round(await world.stop())).toBe(seconds)
+  expect(await call).toMatch(/stop/)
+})
+
+it('a node that waits for a call starts no call of a client', async () => {
+  using world = await setUp(1)
+  const client = await world.fabric.client(0, { failFast: true })
+  void outcomeOf(world.node.call('transfer', 5_000))
+  void world.node.stop()
+  await world.run(1_000)
+
+  await expect(world.fabric.settle(client.call('transfer', 1))).rejects.toMatchObject({
+    isStopping: true,
+  })
+  expect(world.began).toEqual([5_000])
+})
+
+it('an application that keeps calling loses no call, and does not hold up the stop', async () => {
+  using world = await setUp(1)
+  let finished = 0
+  world.fabric.register(0, 'step', () => world.sleep(2_000).then(() => finished++))
+  let calls = 0
+  const refusal = (async () => {
+    for (; ; calls++) await world.node.call('step')
+  })().catch((error: unknown) => error)
+  await world.run(500)
+
+  expect(await world.stop()).toBeLessThan(5)
+  expect([await refusal, finished]).toEqual([
+    expect.objectContaining({ code: 'overloaded' }),
+    calls,
+  ])
+})
+
+it('a call gets the result of a job that only its own node consumes', async () => {
+  using world = await setUp(1)
+  const { fabric, node } = world
+  await fabric.settle(node.declareQueue('reports'))
+  node.consume('reports', () => 'report')
+  fabric.register(0, 'report', async () => {
+    await world.sleep(2_000)
+    return (await node.submit('reports', null)).result()
+  })
+  const call = outcomeOf(node.call('report'))
+  await world.run(500)
+
+  expect(await world.stop()).toBeLessThan(5)
+  expect(await call).toBe('report')
+})
