@@ -530,10 +530,9 @@ const queue = {
     86_400,
     'How long a queue keeps the result or error of a job that has ended.',
   ),
-  jobOutcomesMax: setting(
-    integer({ min: 1 }),
-    10_000,
-    'Maximum number of job results and errors that each queue keeps. The oldest are dropped first.',
+  jobOutcomesMax: optional(
+    nullable(integer({ min: 1 })),
+    'Maximum number of job results and errors that each queue keeps. The oldest are dropped first. By default, a queue with a storage keeps all of them for `job_outcome_seconds`, and a queue without one keeps 10,000.',
   ),
   jobUnreadCharactersMax: setting(
     integer({ min: 0 }),

@@ -105,7 +105,7 @@ export async function createServerlessNode(
         deployment,
         encryption,
         jobOutcomeSeconds,
-        jobOutcomesMax,
+        jobOutcomesMax: jobOutcomesMax ?? undefined,
         name: given.name ?? undefined,
         withholdErrorMessages: alone.settings.withholdErrorMessages ?? undefined,
       },

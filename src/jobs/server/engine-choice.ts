@@ -36,7 +36,7 @@ export function createCatalog(host: SystemHost, observer: QueueObserver | undefi
   const { claimOnMachine, coordination, env, exchange, nodeId, settings, storage } = host
   const outcomes = {
     seconds: settings.jobOutcomeSeconds,
-    countMax: settings.jobOutcomesMax,
+    countMax: settings.jobOutcomesMax ?? undefined,
     unreadCharactersMax: settings.jobUnreadCharactersMax,
   }
   const preset = { ...QUEUES_PRESETS[settings.queuePreset], outcomes }

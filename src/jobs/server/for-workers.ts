@@ -24,7 +24,7 @@ import { createQueueMeter } from './front/counts/observer.ts'
 import { TooManyQueuesError } from './front/errors.ts'
 import { FRAME_BYTES_MAX, roomWithin } from './front/frame-room.ts'
 import { failureLimitsOf } from './front/jobs/failure-limits.ts'
-import { OUTCOME_LIMITS, outcomeLimitsOf } from './front/jobs/job-store.ts'
+import { outcomeLimitsOf } from './front/jobs/job-store.ts'
 import { MISSING_MS_MAX } from './jobs/job-dependencies.ts'
 import { NodeLimits } from './limits/node-limits.ts'
 import {
@@ -36,6 +36,7 @@ import {
 import { PostgresCatalog } from './registry/postgres-catalog.ts'
 import { QueueAccess } from './registry/queue-access.ts'
 import { QueueRegistry } from './registry/queue-registry.ts'
+import { type KnownRetention, SharedRetention } from './registry/shared-retention.ts'
 import { consumerOperations } from './service/consumer-operations.ts'
 import { eventOperation } from './service/event-operation.ts'
 import { JobService } from './service/job-service.ts'
@@ -58,6 +59,10 @@ export interface WorkerQueuesInit {
   readonly name: string
   readonly jobOutcomeSeconds?: number | undefined
   readonly jobOutcomesMax?: number | undefined
+  /**
+   * It outlasts the session, so that results which the nodes keep longer are no work that is due.
+   */
+  readonly knownRetention?: KnownRetention | undefined
   /**
    * The options that earlier sessions of this worker have declared, as JSON by queue. Declaring
    * them again would undo what an operator or a newer release has changed since.
@@ -82,6 +87,7 @@ export class WorkerQueues {
   readonly deployments: DeploymentSession
   readonly #storage: PostgresQueueStorage
   readonly #catalog: PostgresCatalog
+  readonly #retention: SharedRetention
   readonly #queues: QueueRegistry
   readonly #access: QueueAccess
   readonly #limits: NodeLimits
@@ -108,17 +114,24 @@ export class WorkerQueues {
       subscriptions: () => 0,
       waiting: () => this.#queues.depth(),
     })
-    const outcomes = {
-      ...OUTCOME_LIMITS,
-      seconds: init.jobOutcomeSeconds ?? OUTCOME_LIMITS.seconds,
-      countMax: init.jobOutcomesMax ?? OUTCOME_LIMITS.countMax,
-    }
+    const written = { seconds: init.jobOutcomeSeconds, countMax: init.jobOutcomesMax }
+    const retention = new SharedRetention('workers', written, init.knownRetention)
+    this.#retention = retention
     const messageBytesMax = roomWithin(FRAME_BYTES_MAX)
     this.#storage = init.storage
     this.#clock = env.clock
     this.#catalog = new PostgresCatalog(
-      { ...host, clusterId, exchange: NO_TOPICS, keyring, messageBytesMax, observer, storage },
-      { ...QUEUES_PRESETS.standard, outcomes },
+      {
+        ...host,
+        clusterId,
+        exchange: NO_TOPICS,
+        keyring,
+        messageBytesMax,
+        observer,
+        retention,
+        storage,
+      },
+      { ...QUEUES_PRESETS.standard, outcomes: retention.settings },
     )
     this.#queues = new QueueRegistry(this.#catalog)
     this.#access = new QueueAccess(host, this.#queues)
@@ -206,10 +219,15 @@ export class WorkerQueues {
    */
   idleForMs(served: ServedQueueNames): Promise<number> {
     const queues = this.#queues.list().flatMap(({ name }) => this.#catalog.get(name) ?? [])
-    const retention = queues.map(({ config, number }) => {
-      const limits = outcomeLimitsOf(config, this.#catalog.open.config.outcomes)
+    const retention = queues.map(({ config, name, number }) => {
+      const limits = outcomeLimitsOf(config, this.#retention.settings)
       const { countMax, seconds } = limits
-      return { queue: number, countMax, seconds, ofFailures: failureLimitsOf(config, limits) }
+      return {
+        queue: number,
+        countMax,
+        seconds,
+        ofFailures: failureLimitsOf({ config, name }, limits),
+      }
     })
     return this.#storage.shared.idleCheck.idleForMs({
       ...served,

@@ -15,6 +15,7 @@ export type { OpenGroup } from './front/counts/open-groups.ts'
 export { openWaits } from './front/counts/open-work.ts'
 export { errorOf } from './front/dead-letters.ts'
 export type { InFlightMessage } from './front/message-operations.ts'
+export { letterNotes } from './front/message-operations.ts'
 export type { Queue } from './front/queue.ts'
 export { peekTagged } from './front/tagged-messages.ts'
 export {

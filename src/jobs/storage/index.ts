@@ -22,6 +22,7 @@ export {
   type JobTable,
   LASTING_KEYS_KEPT,
   type ListedFailure,
+  type NeededFailures,
   needsNoInput,
   numberedPart,
   OVERDUE_AGAIN_MS,
@@ -77,6 +78,9 @@ export type { Completion, WakeCause, WakeLinks } from './postgres/wakes.ts'
 export type { LocalQueueStorage, PostgresQueueStorage, QueueStorage } from './queue-storage.ts'
 export type {
   Added,
+  IndexedLetter,
+  LetterKeys,
+  LetterQuery,
   MessagePosition,
   NewJob,
   NewMessage,
@@ -87,5 +91,6 @@ export type {
   Taken,
   TakenMessage,
 } from './queue-store.ts'
+export { LETTERS_AT_ONCE } from './queue-store.ts'
 export { TagIndex } from './tag-index.ts'
 export { DEPLOYMENT_RECORDS, TRIGGER_LEASES } from './trigger-namespaces.ts'

@@ -49,8 +49,11 @@ export interface JobTable {
   pruneJobs(queue: string, limits: PruningLimits): PrunedJobs
   /** Counts the jobs that have been set aside. It may take time in proportion to their number. */
   countSetAside(queue: string): number
-  /** Returns all failed and expired jobs, from the one that ended last backwards. */
-  listFailures(queue: string): readonly ListedFailure[]
+  /**
+   * Returns the failed and expired jobs, from the one that ended last backwards.
+   * @param needed Allows the table to leave out jobs, because there may be millions.
+   */
+  listFailures(queue: string, needed?: NeededFailures): readonly ListedFailure[]
 }
 
 export interface ScannedJob {
@@ -194,6 +197,13 @@ export interface FailureLimits {
   readonly charactersMax?: number
   /** Whether `seconds` also applies to a run with a dead letter, which is then deleted too. */
   readonly expiresLetters: boolean
+}
+
+export interface NeededFailures {
+  /** If set, only the oldest jobs are needed that have been set aside and ended by this time. */
+  readonly endedUntilMs: number | undefined
+  /** A job with an indexed dead letter is needed only if it ended by this time. */
+  readonly withLetterUntilMs: number
 }
 
 export interface ListedFailure extends Pick<ScannedJob, 'id' | 'sinceMs'> {

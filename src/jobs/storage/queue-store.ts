@@ -77,8 +77,24 @@ export interface QueueStore {
    */
   removeSentBefore(queue: string, ms: number): number
 
-  /** Lists the queue's dead letters, in the order in which they were dead-lettered. */
-  letters(queue: string): readonly StoredLetter[]
+  /**
+   * Returns a page of the queue's dead letters, in the order in which they were dead-lettered. The
+   * page after the last one is empty.
+   * @param after The `death` of the last letter of the previous page.
+   */
+  letters(queue: string, after?: number): readonly StoredLetter[]
+  /**
+   * Indexes dead letters, so that {@link findLetters} finds them. A letter leaves the index when it
+   * is deleted.
+   * @returns The ids of those that do not exist.
+   */
+  indexLetters(queue: string, letters: readonly LetterKeys[]): readonly number[]
+  /** Returns the indexed letters that match, in the order of {@link letters}. */
+  findLetters(queue: string, query: LetterQuery): readonly IndexedLetter[]
+  /** Like {@link bodies}, for dead letters. */
+  letterBodies(queue: string, ids: readonly number[]): readonly (string | null)[]
+  /** Returns those of the ids whose dead letters no longer exist. */
+  missingLetters(queue: string, ids: readonly number[]): readonly number[]
   /**
    * Redrives a dead letter, turning it back into a message as if it were newly sent. Returns
    * undefined if the dead letter no longer exists.
@@ -249,13 +265,40 @@ export interface TaggedRow extends Pick<TakenMessage, 'attempt' | 'body' | 'id'>
   readonly dueMs: number | null
 }
 
-export interface StoredLetter {
+/** The most dead letters on one page. */
+export const LETTERS_AT_ONCE = 1_000
+
+interface LetterRow {
   /** The id of the original message. */
   readonly id: number
+  /** It is higher for a later dead letter. */
+  readonly death: number
   readonly letter: string
+}
+
+export interface UnindexedLetter extends LetterRow {
   /** The body of the original message. */
   readonly body: string
 }
+
+export interface IndexedLetter extends LetterRow, Omit<LetterKeys, 'terms'> {}
+
+export type StoredLetter = IndexedLetter | UnindexedLetter
+
+export interface LetterKeys {
+  readonly id: number
+  /** The node's own identifier for the message. */
+  readonly name: string
+  readonly replaceKey: string | null
+  /** The message's tags, each as `NAME=VALUE`. */
+  readonly terms: readonly string[]
+}
+
+export type LetterQuery =
+  | { readonly names: readonly string[] }
+  | { readonly replaceKey: string }
+  /** Selects one page of the letters that have all the terms. See `QueueStore.letters`. */
+  | { readonly terms: readonly string[]; readonly after: number }
 
 export interface Fingerprint {
   readonly text: string

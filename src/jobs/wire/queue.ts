@@ -27,8 +27,11 @@ export interface QueueConfig {
    * message's `max_retries` + 1.
    */
   readonly dead_letter_max_receives: number | null
-  /** The maximum number of dead letters to keep. The oldest ones are dropped first. */
-  readonly dead_letters_max: number
+  /**
+   * The maximum number of dead letters to keep. The oldest ones are dropped first. If null, none is
+   * dropped, and a queue without storage refuses new messages while it has too many.
+   */
+  readonly dead_letters_max: number | null
   readonly enable_deduplication: boolean
   readonly deduplication_window_seconds: number
   /** The maximum number of redeliveries after the first delivery. */

@@ -46,7 +46,7 @@ const QUEUE: QueueOptions = {
   // A delivery fails only if its worker or the storage does, so a run gets many of them.
   maxRetries: 20,
   maxSize: 100_000,
-  deadLettersMax: 1_000,
+  deadLettersMax: null,
   reportCancelledJobs: true,
   unwindCancelledJobs: true,
 }
@@ -104,7 +104,16 @@ export class Worker implements WorkflowWorker {
   async #declare(): Promise<void> {
     const { client, env, workflow } = this.#deps
     const { fairShare = true, keepFailedRuns = true, ...others } = this.#options.queue ?? {}
-    const options = { ...QUEUE, ...others, fairShare, keepFailedRuns, ...this.#triggerOptions }
+    // This tells a written limit from the default that a worker of 0.8.0 declares.
+    const letters = typeof others.deadLettersMax === 'number' && { enableDeadLetterQueue: true }
+    const options = {
+      ...QUEUE,
+      ...letters,
+      ...others,
+      fairShare,
+      keepFailedRuns,
+      ...this.#triggerOptions,
+    }
     for (let failures = 1; ; failures++) {
       try {
         return this.#leaseTriggers(await client.declareQueue(workflowQueue(workflow), options))

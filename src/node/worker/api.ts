@@ -27,9 +27,9 @@ export interface DatabaseWorkerOptions extends DatabaseClientOptions {
    * `work` with `scheduled: true` send them.
    */
   readonly alerting?: object | undefined
-  /** How long ended jobs are kept. Give the same value as on your nodes, because both prune. */
+  /** How long ended jobs are kept. The default is a day, and a longer time of the nodes applies. */
   readonly jobOutcomeSeconds?: number | undefined
-  /** How many ended jobs each queue keeps. Give the same value as on your nodes. */
+  /** How many ended jobs each queue keeps. By default, only the time applies. */
   readonly jobOutcomesMax?: number | undefined
   /** Describes this deployment. On Vercel and AWS Lambda, the defaults come from the host. */
   readonly deployment?: DeploymentOptions | undefined

@@ -120,6 +120,7 @@ export class PostgresWorker extends PostgresClient {
       ...options,
       watch: () => this.#loadWatch(),
       declared: new Map(),
+      knownRetention: new Map(),
       evidenceBudgets: new Map(),
       keyring: program.keyring,
       program: { ...program, [SHARED_WARNINGS]: this.valueWarnings, [HOOK_SLOT]: this[HOOK_SLOT] },

@@ -36,6 +36,7 @@ export interface SessionOptions extends DatabaseWorkerOptions {
   readonly keyring?: Keyring | undefined
   /** See `WorkerQueuesInit.declared`. */
   readonly declared?: Map<string, string> | undefined
+  readonly knownRetention?: ConstructorParameters<typeof WorkerQueues>[0]['knownRetention']
   /** See `WorkerCall.isSetUp`. */
   readonly isSetUp?: boolean | undefined
   /** Set for a call of `work`, which needs one connection until {@link WorkerSession.activate}. */

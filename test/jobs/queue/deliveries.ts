@@ -202,12 +202,12 @@ export function deliveryPromises(nodes: () => readonly [Node, Node]): void {
     expect(JSON.stringify(await job.status())).toMatch(/half.+way/)
   })
 
-  it('keeps as many dead letters as messages, unless it is told otherwise', async () => {
+  it('has a limit on its dead letters only if one is written', async () => {
     const lettersMax = async (options: QueueOptions) =>
       nodes()[0].queues?.get(await newQueue(options))?.config.dead_letters_max
-    expect(await lettersMax({})).toBe(10_000)
-    expect(await lettersMax({ maxSize: 70_000 })).toBe(70_000)
-    expect(await lettersMax({ maxSize: 5 })).toBe(1_000)
+    expect(await lettersMax({})).toBe(null)
+    expect(await lettersMax({ maxSize: 5 })).toBe(null)
+    expect(await lettersMax({ deadLettersMax: 10_000 })).toBe(10_000)
     expect(await lettersMax({ deadLettersMax: 3 })).toBe(3)
   })
 }

@@ -403,7 +403,7 @@ describe('a database of a Python node', () => {
         rows.filter((row) => row.queue === queue && row.status === status).map(({ body }) => body)
       const { messages } = await storage.queues.take(queue, 100, NOW_MS)
       expect(messages.map(({ body }) => body).sort()).toEqual(of('pending').sort())
-      expect((await storage.queues.letters(queue)).map(({ body }) => body)).toEqual(
+      expect((await storage.queues.letters(queue)).map((one) => 'body' in one && one.body)).toEqual(
         of('dead_letter'),
       )
     }

@@ -360,6 +360,26 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     ).toHaveLength(1)
   })
 
+  it('keeps ended jobs for as long as the nodes or other workers were set to', async () => {
+    const clusterId = newName()
+    const sql = (text: string) => poolOf(server.url).query(text, [clusterId])
+    const OWN = 'queue IN (SELECT number FROM mpreg.queue WHERE cluster = $1)'
+    async function keptAfter(days: number, options: DatabaseWorkerOptions): Promise<number> {
+      await sql(`UPDATE mpreg.job SET ended = now() - interval '${days} days' WHERE ${OWN}`)
+      await (await newWorker({ clusterId, ...options })).work(AMPLE)
+      return (await sql(`SELECT FROM mpreg.job WHERE ${OWN}`)).rows.length
+    }
+    const node = await startNode(server.url, { clusterId, jobOutcomeSeconds: 7 * 86_400 })
+    node.workflow('echo', () => null)
+    await (await node.workflows.start('echo', null)).result()
+    const limitsOf = "SELECT FROM mpreg.pair WHERE namespace = 'retention of ' || $1"
+    await expect.poll(async () => (await sql(limitsOf)).rows, { timeout: 30_000 }).toHaveLength(1)
+    await node.stop()
+    expect(await keptAfter(6, {})).toBe(1)
+    expect(await keptAfter(6, { jobOutcomeSeconds: 60 })).toBe(1)
+    expect(await keptAfter(20, { jobOutcomeSeconds: 30 * 86_400 })).toBe(1)
+  })
+
   it('works without a time limit until it is closed, and a node goes on with its run', async () => {
     const clusterId = newName()
     const worker = await newWorker({ clusterId })

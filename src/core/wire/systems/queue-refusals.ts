@@ -75,9 +75,17 @@ export function queueRefusal<Code extends QueueRefusalCode>(
   return { code, text: (TEXTS[code] as (...details: unknown[]) => string)(...details) }
 }
 
+/** Such a queue counts as full, so that senders wait or retry as they do for any full queue. */
+export function lettersRefusal(queue: string, lettersMax: number): QueueRefusal {
+  return {
+    code: 'queue_full',
+    text: `Queue at maximum capacity: ${queue} has no storage, and takes no new work while it has ${lettersMax} dead letters. Redrive or delete them, give the node a storage, or set deadLettersMax to drop the oldest`,
+  }
+}
+
 /** Python nodes answer with these texts, and without a code. */
 const PYTHON_TEXTS: readonly (readonly [RegExp, QueueRefusalCode])[] = [
-  [/^Queue at maximum capacity$/, 'queue_full'],
+  [/^Queue at maximum capacity(:|$)/, 'queue_full'],
   [/^Duplicate message/, 'duplicate_message'],
   [/^Message has more bytes/, 'message_too_large'],
   [/^Queue .* does not serve keys in turn/, 'queue_not_fair'],

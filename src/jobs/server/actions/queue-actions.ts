@@ -11,6 +11,7 @@ import {
   type QueueOperationName,
 } from '../../wire/index.ts'
 import { REPEAT_WINDOW_MS } from '../front/idempotent-sends.ts'
+import { letterNotes } from '../front/message-operations.ts'
 import type { Queue } from '../front/queue.ts'
 import {
   changesBetween,
@@ -376,15 +377,15 @@ async function lettersOf(
   isResumed = false,
 ): Promise<string[]> {
   const chosen = wanted && new Set(wanted)
-  const found = (await queue.operations.letters({ awaitsKeys: error !== undefined }))
-    .filter(
-      (letter) =>
-        chosen?.has(letter.id) !== false &&
-        letter.id.endsWith(idEnd) &&
-        (error === undefined || isErrorLike(letter.error, error)) &&
-        (chosen !== undefined || !isResumed || letter.diedAt <= at),
-    )
-    .map(({ id }) => id)
+  const found: string[] = []
+  for await (const letter of letterNotes(queue.operations, { awaitsKeys: error !== undefined })) {
+    const isMeant =
+      chosen?.has(letter.id) !== false &&
+      letter.id.endsWith(idEnd) &&
+      (error === undefined || isErrorLike(letter.error, error)) &&
+      (chosen !== undefined || !isResumed || letter.diedAt <= at)
+    if (isMeant) found.push(letter.id)
+  }
   if (found.length > 0 || isResumed) return found
   // The refusal goes into the audit log, so it does not repeat a text that may name a customer.
   const which = error === undefined ? '' : ' with that error'

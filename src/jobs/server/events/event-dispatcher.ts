@@ -62,7 +62,6 @@ export const EVENTS_CONFIG: Partial<QueueConfig> = {
   retry_backoff_seconds: 0.1,
   retry_backoff_max_seconds: 10,
   keep_jobs_seconds: 86_400,
-  keep_jobs_max: 100_000,
 }
 
 /** A node that has just started may need this long to learn of a queue. */

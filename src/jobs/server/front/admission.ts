@@ -7,7 +7,8 @@
  * 3. The content is a duplicate.
  * 4. The message was erased, has a key that the queue does not support, or is too large.
  * 5. The queue, or the message's key in it, is full. Runs that wait for a slot count only against
- *    other such runs, because the runs that have their slots must be able to resume.
+ *    other such runs, because the runs that have their slots must be able to resume. A queue
+ *    without storage is also full for new work while its dead letters are at their limit.
  * 6. The message is `fire_and_forget`, and the queue is paused.
  *
  * Most sends are decided immediately. Near a limit, the result can depend on messages that are
@@ -149,6 +150,7 @@ export class Admission {
       !config.enable_deduplication &&
       (config.max_size_per_key ?? null) === null &&
       this.#waitingSends.length === 0 &&
+      this.#state.newWorkRefusal === undefined &&
       this.#intake.waiting + arrivals.size + sends.length <= config.max_size &&
       sends.every((send) => this.#state.contentRefusal(send) === undefined)
     if (allFit) return this.#intake.addAll(sends.map((send) => this.#admitted(send, undefined)))
@@ -243,7 +245,9 @@ export class Admission {
       ? this.#waitingOf(fairKeyIn(options), found)
       : undefined
     const line = claim && (found.line ?? this.#intake.slots?.lineOf(claim))
-    const refusal = roomRefusal(config, options, waiting, ofKey, line)
+    const refusal =
+      (send.isRelease ? undefined : this.#state.newWorkRefusal) ??
+      roomRefusal(config, options, waiting, ofKey, line)
     return refusal && isJob(send) && this.#intake.slots?.isCancelling(id) ? undefined : refusal
   }
 

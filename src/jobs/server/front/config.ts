@@ -14,8 +14,9 @@ import {
   RUN_TIMEOUT_HEADER,
   readTriggers,
 } from '../../wire/index.ts'
+import { COUNT_MAX, withoutDeclaredLimits, withWrittenLimits } from './count-limits.ts'
 import { QueueOptionError, UnknownQueueOptionError } from './errors.ts'
-import type { OutcomeLimits } from './jobs/job-store.ts'
+import type { OutcomeSettings } from './jobs/job-store.ts'
 import { announcedKeys } from './key-options.ts'
 import { withTagsHeader } from './tag-options.ts'
 
@@ -27,7 +28,7 @@ export interface QueuesConfig {
   readonly autoCreate: boolean
   readonly queuesMax: number
   /** The retention limits for job outcomes. They default to those of the node settings. */
-  readonly outcomes?: OutcomeLimits | undefined
+  readonly outcomes?: OutcomeSettings | undefined
 }
 
 const QUEUE: QueueConfig = {
@@ -38,8 +39,7 @@ const QUEUE: QueueConfig = {
   message_ttl_seconds: null,
   enable_dead_letter_queue: true,
   dead_letter_max_receives: null,
-  // This is a minimum. See `defaultLettersMax`.
-  dead_letters_max: 1_000,
+  dead_letters_max: null,
   enable_deduplication: false,
   deduplication_window_seconds: 300,
   max_retries: 3,
@@ -78,7 +78,6 @@ export const QUEUES_PRESETS = {
  * expressed in milliseconds.
  */
 const SECONDS_MAX = 10 * 365 * 86_400
-const COUNT_MAX = 10_000_000
 
 const { flag, wordOf } = optionRules
 
@@ -133,7 +132,7 @@ const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   message_ttl_seconds: orNull(positiveSeconds),
   enable_dead_letter_queue: flag,
   dead_letter_max_receives: orNull(countFrom(1)),
-  dead_letters_max: countFrom(1),
+  dead_letters_max: orNull(countFrom(1)),
   enable_deduplication: flag,
   deduplication_window_seconds: positiveSeconds,
   max_retries: countFrom(0),
@@ -217,7 +216,7 @@ export function queueConfig(
   const where = `queue ${name}`
   const workflow = workflowOfQueue(name)
   const config: Record<string, unknown> = { ...defaults }
-  for (const [option, value] of Object.entries(given)) {
+  for (const [option, value] of Object.entries(withoutDeclaredLimits(name, given))) {
     const rule = ruleOf(where, option, CONFIG_RULES)
     // If null has no meaning for an option, it selects the default, as it does everywhere else.
     if (value === undefined || (value === null && !rule.holds(null))) continue
@@ -232,16 +231,7 @@ export function queueConfig(
     )
   // The flag is stored, so that the queue still takes its held runs once the limit is removed.
   if (openMax !== null) config.fair_share = true
-  config.dead_letters_max = given.dead_letters_max ?? defaultLettersMax(config, defaults)
   return config as unknown as QueueConfig
-}
-
-/**
- * By default, a queue keeps at least as many dead letters as it can hold messages, so that an
- * outage loses none.
- */
-function defaultLettersMax({ max_size }: Record<string, unknown>, defaults: QueueConfig): number {
-  return Math.max(defaults.dead_letters_max, max_size as number)
 }
 
 /**
@@ -252,7 +242,7 @@ function defaultLettersMax({ max_size }: Record<string, unknown>, defaults: Queu
  */
 export function storedConfig(
   name: string,
-  { name: isPython, ...stored }: Record<string, unknown>,
+  { name: isPython, written_limits: written, ...stored }: Record<string, unknown>,
   defaults: QueueConfig,
   onProblem: (problem: string) => void,
 ): QueueConfig {
@@ -269,9 +259,7 @@ export function storedConfig(
         `queue ${name}: its stored ${option} ${JSON.stringify(value)} is not valid in this release, so the default applies`,
       )
   }
-  if (stored.dead_letters_max === undefined)
-    config.dead_letters_max = defaultLettersMax(config, defaults)
-  return config as unknown as QueueConfig
+  return withWrittenLimits(name, config as unknown as QueueConfig, written)
 }
 
 /** Returns the options that apply to a message whose sender sets none. */

@@ -19,8 +19,12 @@ import type { ListOptions } from './jobs/job-store.ts'
  * all nodes.
  */
 export interface MessageOperations {
-  /** Lists the dead letters without their messages, oldest first. */
-  letters(options?: ListOptions): Promise<readonly LetterNote[]>
+  /**
+   * Lists one page of the dead letters without their messages, oldest first. See
+   * {@link letterNotes}.
+   * @param after The `position` of the last note of the previous page.
+   */
+  letters(options?: ListOptions, after?: string): Promise<readonly LetterNote[]>
   /** Returns the ids of the oldest dead letters that have all these tags. */
   taggedLetters(tags: Tags, max: number): Promise<readonly string[]>
   /**
@@ -92,6 +96,17 @@ export interface MessageOperations {
   addLetter(sent: SentMessage, death: DeathRecord): Promise<void>
 }
 
+/** Yields the notes of all dead letters, which may be too many to hold at once. */
+export async function* letterNotes(
+  operations: MessageOperations,
+  options: ListOptions,
+): AsyncGenerator<LetterNote> {
+  for (let page = await operations.letters(options); page.length > 0;) {
+    yield* page
+    page = await operations.letters(options, page.at(-1)?.position)
+  }
+}
+
 /** A message on its way into a queue. */
 export interface SentMessage {
   readonly id: string
@@ -136,6 +151,8 @@ export interface LetterNote {
   readonly error: string
   /** When the message became a dead letter, in Unix seconds. */
   readonly diedAt: number
+  /** It tells the engine where the next page begins. */
+  readonly position: string
 }
 
 export interface UnsettledMessage {

@@ -168,6 +168,11 @@ export class QueueState {
       : undefined
   }
 
+  /** Why the queue has no room for new work, however few messages wait. */
+  get newWorkRefusal(): QueueRefusal | undefined {
+    return undefined
+  }
+
   /**
    * Returns why a job with dependencies is refused, or undefined if it is accepted.
    * @param blocked The number of blocked jobs in the queue.
@@ -178,7 +183,8 @@ export class QueueState {
     const problem =
       blocked >= this.config.max_size
         ? queueRefusal('queue_full')
-        : this.contentRefusal({ topic, payload: new RawJson(payload), options: all })
+        : (this.contentRefusal({ topic, payload: new RawJson(payload), options: all }) ??
+          this.newWorkRefusal)
     if (problem !== undefined) this.tally.refused(problem)
     return problem?.text
   }

@@ -1,6 +1,7 @@
 /** Decides whether a time of a schedule may have had a run, although none is kept under its id. */
 import { isFailure, JOB_PARTS, type ScannedJob } from '../../storage/index.ts'
-import { type JobStore, type OutcomeLimits, outcomeLimitsOf } from '../front/jobs/job-store.ts'
+import { jobsInMemoryMax } from '../front/count-limits.ts'
+import { type JobStore, type OutcomeSettings, outcomeLimitsOf } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import type { FoundSchedule } from '../registry/queue-catalog.ts'
 import { ENDED_STATES, LATEST, STORED_STATES } from './job-inspection.ts'
@@ -15,10 +16,10 @@ const WITNESSES_MAX = 100
  * @param ofNode The limits of the node, which the options of the queue override.
  */
 export async function doubtAbout(
-  { config, jobs }: Queue,
+  { config, jobs, name }: Queue,
   { nowMs, schedule: { idsSinceMs = 0 } }: FoundSchedule,
   dueMs: number,
-  ofNode: OutcomeLimits | undefined,
+  ofNode: OutcomeSettings | undefined,
 ): Promise<string | undefined> {
   const before = { id: '', submittedMs: Math.floor(idsSinceMs) }
   const earlier = { states: STORED_STATES, before, sinceMs: dueMs, max: 1 }
@@ -27,7 +28,8 @@ export async function doubtAbout(
   const hasSpared = config.keep_failed_runs !== undefined
   const prunedInOrder = ENDED_STATES.filter((state) => !(hasSpared && isFailure(state)))
   if (await keepsJobBefore(jobs, prunedInOrder, dueMs)) return undefined
-  const { countMax, seconds } = outcomeLimitsOf(config, ofNode)
+  // Another process may have had a count limit that this one does not know.
+  const { countMax, seconds } = outcomeLimitsOf(config, ofNode, jobsInMemoryMax(name))
   if (dueMs <= nowMs - 1000 * seconds)
     return `may have been pruned: the queue keeps ended runs for ${seconds} s`
   if (jobs.summary().outcomes_dropped > 0 || (await hasEndedJobs(jobs, countMax)))

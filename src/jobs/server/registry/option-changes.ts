@@ -32,12 +32,7 @@ export function updatedConfig(
   given: Partial<QueueConfig>,
   current: QueueConfig,
 ): QueueConfig {
-  // A dead letter limit below the queue's size was chosen on purpose. Any other limit grows with
-  // the size, as it does in a new queue.
-  const isChosen = current.dead_letters_max < current.max_size
-  const follows = !isChosen && given.max_size != null && given.max_size > current.max_size
-  const lettersMax = given.dead_letters_max ?? (follows ? undefined : current.dead_letters_max)
-  const config = queueConfig(name, { ...given, dead_letters_max: lettersMax }, current)
+  const config = queueConfig(name, given, current)
   // `changesBetween` reports null as the earlier value of this flag, so null must undo the change.
   return (given.fair_share as unknown) === null && config.fair_share
     ? { ...config, fair_share: false }

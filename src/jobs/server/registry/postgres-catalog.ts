@@ -18,6 +18,7 @@ import type { PollStart } from '../engines/postgres/postgres-engine.ts'
 import { checkPostgresGuarantee } from '../engines/postgres/postgres-intake.ts'
 import { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
 import { checkGuarantee, type QueuesConfig, storedConfig } from '../front/config.ts'
+import { storedLimits } from '../front/count-limits.ts'
 import type { SeenSchedule } from '../front/erasure-store.ts'
 import { SharedQueueError } from '../front/errors.ts'
 import { OpenQueues, type QueuesDeps } from './open-queues.ts'
@@ -33,9 +34,12 @@ import type {
   RouteInit,
 } from './queue-catalog.ts'
 import type { ScheduleInit } from './schedules.ts'
+import { SharedRetention } from './shared-retention.ts'
 
 export interface PostgresCatalogDeps extends QueuesDeps {
   storage(): PostgresQueueStorage
+  /** A worker has one that knows what its earlier sessions have read. */
+  readonly retention?: SharedRetention
   /** Returns the node's id, which is available once the node starts. */
   nodeId(): string
 }
@@ -92,10 +96,12 @@ export class PostgresCatalog implements QueueCatalog {
   #found: readonly PostgresQueueState[] = []
   readonly #jobCounts: DutyCycle
   readonly #surveys: DutyCycle
+  readonly #retention: SharedRetention
 
   constructor(deps: PostgresCatalogDeps, config: QueuesConfig) {
     const { clock, log } = deps.env
     this.#deps = deps
+    this.#retention = deps.retention ?? SharedRetention.ofNode(config.outcomes)
     this.#messageCounts = new DutyCycle(clock, COUNT_MESSAGES_SHARE, COUNT_MESSAGES_PAUSE_MS_MAX)
     this.#surveys = new DutyCycle(clock, COUNT_MESSAGES_SHARE, COUNT_MESSAGES_PAUSE_MS_MAX)
     this.#jobCounts = new DutyCycle(clock, COUNT_JOBS_SHARE, 6 * PRUNE_MS)
@@ -125,7 +131,10 @@ export class PostgresCatalog implements QueueCatalog {
     const config = this.open.configOf(name, given)
     checkPostgresConfig(name, config)
     if (!this.open.hasRoomFor(name)) return false
-    const isNew = await this.#store.define(name, JSON.stringify(config))
+    const isNew = await this.#store.define(
+      name,
+      JSON.stringify({ ...config, ...storedLimits(name, config) }),
+    )
     await this.reload()
     if (isNew) this.open.logCreated(name, config)
     return isNew
@@ -142,7 +151,11 @@ export class PostgresCatalog implements QueueCatalog {
       if (isUnchanged(changes)) return changes
       // Options of a newer release, which this node does not know, stay in the database.
       const set = Object.entries(changes).map(([option, { to }]) => [option, to])
-      const text = JSON.stringify({ ...JSON.parse(stored), ...Object.fromEntries(set) })
+      const text = JSON.stringify({
+        ...JSON.parse(stored),
+        ...Object.fromEntries(set),
+        ...storedLimits(name, config),
+      })
       // This fails only if another node has just changed the options, so the loop makes progress.
       if (!(await this.#store.redefine(queue.number, stored, text))) continue
       await this.reload()
@@ -370,10 +383,12 @@ export class PostgresCatalog implements QueueCatalog {
     if (!this.#jobCounts.isDue) return
     try {
       const found = await this.#jobCounts.run(() => this.#store.jobs.count())
+      const retention = this.#retention
+      const { isPassive, jobs: store } = this.#store
+      if (found[0] && !isPassive) await retention.update(found[0].retention, store)
       for (const counts of found) {
         const jobs = this.#numbered(counts.queue)?.jobs
-        const { outcomes } = this.open.config
-        await jobs?.review(this.#store.isPassive ? counts : await jobs.prune(counts, outcomes))
+        await jobs?.review(isPassive ? counts : await jobs.prune(counts, retention.settings))
       }
     } catch (error) {
       if (!this.open.isClosed) this.#log.debug(`jobs not reviewed: ${errorLine(error)}`)

@@ -9,6 +9,7 @@ import type { LocalQueueStorage, StoredQueue } from '../../storage/index.ts'
 import type { QueueConfig, QueueMessageGuarantee, RouteShare } from '../../wire/index.ts'
 import { JOBS } from '../engines/local/jobs/job-records.ts'
 import { FIRST_CONFIG, lastRepeatKeys, PAUSED } from '../engines/local/storage/message-store.ts'
+import { storedLimits } from '../front/count-limits.ts'
 import type { StoredSchedule } from './schedules.ts'
 import { afterSentTicks } from './sent-ticks.ts'
 import type { TopicRoute } from './topic-routes.ts'
@@ -45,7 +46,7 @@ export class QueueDefinitions {
   }
 
   add(name: string, config: QueueConfig): void {
-    this.#store.queues.define(name, JSON.stringify(config))
+    this.#store.queues.define(name, JSON.stringify({ ...config, ...storedLimits(name, config) }))
     this.#unlist(name)
   }
 

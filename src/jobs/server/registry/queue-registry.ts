@@ -17,7 +17,7 @@ import type {
 import { checkGuarantee } from '../front/config.ts'
 import type { SeenSchedule } from '../front/erasure-store.ts'
 import type { MaybePromise, OutgoingMessage } from '../front/intake.ts'
-import type { OutcomeLimits } from '../front/jobs/job-store.ts'
+import type { OutcomeSettings } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import type { OpenQueues, QueuesObserver } from './open-queues.ts'
 import type {
@@ -94,7 +94,7 @@ export class QueueRegistry {
   }
 
   /** How long this node keeps ended jobs, unless a queue has its own limits. */
-  get outcomeLimits(): OutcomeLimits | undefined {
+  get outcomeLimits(): OutcomeSettings | undefined {
     return this.#open.config.outcomes
   }
 

@@ -328,7 +328,7 @@ describe('a message of a schedule that cannot be enqueued', () => {
     const scope = { ...env.log, warn: (line: string) => void lines.push(line) }
     const schedules = new Schedules({
       env: { ...env, log: { ...env.log, scope: () => scope } },
-      send: () => sendResult(env.clock, 'id', queueRefusal('queue_full')),
+      send: () => sendResult(env.clock, 'id', queueRefusal('queue_paused')),
       store() {},
     })
     schedules.add('jobs', nightly)
@@ -337,7 +337,7 @@ describe('a message of a schedule that cannot be enqueued', () => {
 
     expect(lines).toEqual([
       expect.stringMatching(
-        /nightly due_at=\S+: it is skipped, and the next one is due at \S+; reason=Queue at maximum capacity$/,
+        /nightly due_at=\S+: it is skipped, and the next one is due at \S+; reason=Queue is paused/,
       ),
     ])
   })
@@ -345,6 +345,7 @@ describe('a message of a schedule that cannot be enqueued', () => {
 
 describe('a tick', () => {
   const PASSING = [
+    'queue_full',
     'queue_closed',
     'node_stopping',
     'storage_failed',
@@ -354,7 +355,7 @@ describe('a tick', () => {
   ] as const
   const answers = fc.array(
     fc.record({
-      answer: fc.constantFrom('stored', 'stored', 'queue_full', 'key_full', ...PASSING),
+      answer: fc.constantFrom('stored', 'stored', 'key_full', ...PASSING),
       takesMs: fc.constantFrom(0, 300),
       stops: fc.boolean(),
     }),

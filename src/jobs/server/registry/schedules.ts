@@ -84,13 +84,15 @@ export interface SchedulesDeps {
  */
 export const CATCH_UP_MS = 15_000
 const RETRY_MS = 1_000
-/** With these refusals, the queue has declined a message because of its own options. */
+/**
+ * With these refusals, the queue has declined a message because of options that its user has
+ * written. Every queue has a size, so the tick of a full one stays due until there is room.
+ */
 const SKIPS: readonly (QueueRefusalCode | undefined)[] = [
   'duplicate_message',
   'id_taken',
   'key_full',
   'message_too_large',
-  'queue_full',
   'queue_not_fair',
   'queue_paused',
 ]

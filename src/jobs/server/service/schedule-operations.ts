@@ -11,7 +11,7 @@ import {
 import { BACKFILL_TIMES_MAX, type QueueSendOptions, type ScheduledJob } from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
 import { checkMessageId } from '../front/config.ts'
-import type { OutcomeLimits } from '../front/jobs/job-store.ts'
+import type { OutcomeSettings } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
 import { doubtAbout } from '../jobs/missing-runs.ts'
@@ -138,7 +138,7 @@ class ScheduledRuns {
   }
 
   /** Each run gets the id of its tick, so neither a tick nor another backfill repeats it. */
-  async backfill(order: Backfill, limits: OutcomeLimits | undefined): Promise<ScheduledJob[]> {
+  async backfill(order: Backfill, limits: OutcomeSettings | undefined): Promise<ScheduledJob[]> {
     const { idsAt, schedule } = this.#found
     // With a `replaceKey`, these runs would cancel each other, and also the latest real one.
     const options = { ...schedule.options, run_replace_key: undefined }

@@ -6,6 +6,10 @@ import {
   type Added,
   changesFor,
   type Fingerprint,
+  type IndexedLetter,
+  LETTERS_AT_ONCE,
+  type LetterKeys,
+  type LetterQuery,
   type NewMessage,
   type ParkedMessage,
   type PreviousMessage,
@@ -17,6 +21,7 @@ import {
   type TaggedRow,
   type Taken,
   type TakenMessage,
+  type UnindexedLetter,
   type Unparked,
 } from '../queue-store.ts'
 import type { MemoryJobs } from './jobs.ts'
@@ -37,7 +42,9 @@ interface Message {
 interface QueueState {
   config: string
   readonly messages: Map<number, Message>
-  readonly letters: Map<number, StoredLetter>
+  readonly letters: Map<number, UnindexedLetter & { keys?: LetterKeys }>
+  /** The number of messages that have become dead letters. */
+  deaths: number
   fingerprints: Fingerprint[]
 }
 export type QueueData = Map<string, QueueState>
@@ -76,7 +83,13 @@ export class MemoryQueues implements QueueStore {
     const known = this.#data.get(queue)
     if (known !== undefined) known.config = config
     else
-      this.#data.set(queue, { config, messages: new Map(), letters: new Map(), fingerprints: [] })
+      this.#data.set(queue, {
+        config,
+        messages: new Map(),
+        letters: new Map(),
+        deaths: 0,
+        fingerprints: [],
+      })
   }
 
   drop(queue: string): void {
@@ -221,8 +234,45 @@ export class MemoryQueues implements QueueStore {
     return old.length
   }
 
-  letters(queue: string): readonly StoredLetter[] {
-    return [...this.#find(queue).letters.values()]
+  letters(queue: string, after = 0): readonly StoredLetter[] {
+    const later = this.#find(queue)
+      .letters.values()
+      .filter(({ death }) => death > after)
+    return [...later.take(LETTERS_AT_ONCE)].map((one) =>
+      one.keys ? indexedOf(one, one.keys) : one,
+    )
+  }
+
+  indexLetters(queue: string, letters: readonly LetterKeys[]): readonly number[] {
+    for (const keys of letters)
+      Object.assign(this.#data.get(queue)?.letters.get(keys.id) ?? {}, { keys })
+    return this.missingLetters(
+      queue,
+      letters.map(({ id }) => id),
+    )
+  }
+
+  findLetters(queue: string, query: LetterQuery): readonly IndexedLetter[] {
+    const names = new Set('names' in query ? query.names : [])
+    function matches(death: number, { name, replaceKey, terms }: LetterKeys): boolean {
+      if ('names' in query) return names.has(name)
+      if ('replaceKey' in query) return replaceKey === query.replaceKey
+      return death > query.after && query.terms.every((term) => terms.includes(term))
+    }
+    const found: IndexedLetter[] = []
+    for (const one of this.#data.get(queue)?.letters.values() ?? []) {
+      if (one.keys && matches(one.death, one.keys)) found.push(indexedOf(one, one.keys))
+      if ('terms' in query && found.length === LETTERS_AT_ONCE) break
+    }
+    return found
+  }
+
+  letterBodies(queue: string, ids: readonly number[]): readonly (string | null)[] {
+    return ids.map((id) => this.#data.get(queue)?.letters.get(id)?.body ?? null)
+  }
+
+  missingLetters(queue: string, ids: readonly number[]): readonly number[] {
+    return ids.filter((id) => !this.#data.get(queue)?.letters.has(id))
   }
 
   revive(queue: string, id: number, message: Omit<NewMessage, 'body'>): Added | undefined {
@@ -318,14 +368,24 @@ function byPosition(a: Message, b: Message): number {
   return b.rank - a.rank || a.id - b.id
 }
 
+function indexedOf({ death, letter }: UnindexedLetter, keys: LetterKeys): IndexedLetter {
+  return { id: keys.id, death, letter, name: keys.name, replaceKey: keys.replaceKey }
+}
+
 function changeMessage(
-  { letters, messages }: QueueState,
+  of: QueueState,
   change: Extract<QueueChange, { 0: 'bury' | 'note' | 'remove' }>,
 ): void {
+  const { letters, messages } = of
   const message = messages.get(change[1])
   if (message === undefined) return
   if (change[0] === 'note') Object.assign(message, { attempt: change[2], dueMs: change[3] })
   else messages.delete(message.id)
   if (change[0] === 'bury')
-    letters.set(message.id, { id: message.id, letter: change[2], body: message.body })
+    letters.set(message.id, {
+      id: message.id,
+      death: ++of.deaths,
+      letter: change[2],
+      body: message.body,
+    })
 }

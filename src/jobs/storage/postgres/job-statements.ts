@@ -74,6 +74,10 @@ export interface PostgresJobCounts {
   /** The age of the job that ended first. */
   readonly oldestSeconds: number | null
   readonly hasFailedParents: boolean
+  /**
+   * The limits that the processes of the cluster have stored, as JSON. All queues have the same.
+   */
+  readonly retention: string | null
 }
 
 export interface OneInstance {
@@ -475,6 +479,12 @@ export const settleFailure = statement<OneJob & { endedMs: number; seconds: numb
 
 // --- pruning ---
 
+const RETENTION = "'retention of ' || @cluster::text"
+
+export const storeRetention = statement<{ cluster: string; kind: string; limits: string }>(`
+  INSERT INTO mpreg.pair (namespace, key, value) VALUES (${RETENTION}, @kind, @limits)
+  ON CONFLICT (namespace, key) DO UPDATE SET value = excluded.value`)
+
 export const countJobs = statement<
   { cluster: string; queue: number | undefined },
   PostgresJobCounts
@@ -484,7 +494,9 @@ export const countJobs = statement<
          (SELECT count(*) FROM mpreg.job WHERE queue + 0 = number AND state = 'suspended')
            AS suspended,
          EXISTS (SELECT FROM mpreg.job WHERE queue + 0 = number AND cause IS NOT NULL)
-           AS "hasFailedParents"
+           AS "hasFailedParents",
+         (SELECT json_object_agg(key, value::json)::text FROM mpreg.pair
+          WHERE namespace = ${RETENTION}) AS retention
   FROM mpreg.queue, LATERAL (
     SELECT count(*) AS kept, min(ended) AS oldest FROM mpreg.job
     WHERE queue = number AND ended IS NOT NULL) ended
@@ -561,7 +573,7 @@ export const pruneFailures = statement<
       SELECT ctid AS tid FROM mpreg.job j
       WHERE ctid = failure.tid AND ended IS NOT DISTINCT FROM failure.ended AND ${HAS_NO_HOLD}
       LIMIT 1 FOR UPDATE SKIP LOCKED) locked
-    WHERE place > @countMax::bigint OR ${IS_OLD}
+    WHERE place > @countMax::float8 OR ${IS_OLD}
     LIMIT @max))
   RETURNING name`)
 
@@ -571,7 +583,7 @@ const HAS_NO_LETTER =
 
 /**
  * Whether `pruneJobs`, `expireLetters` or `pruneFailures` may find something. The parameter
- * `retention` is a JSON list with the limits of each queue.
+ * `retention` is a JSON list with the limits of each queue, in which an infinite count is null.
  */
 export const MAY_PRUNE_JOBS = `EXISTS (
       SELECT FROM json_to_recordset(@retention::json)
@@ -580,6 +592,7 @@ export const MAY_PRUNE_JOBS = `EXISTS (
           SELECT true FROM mpreg.job j
           WHERE j.queue = r.queue AND ended < greatest(now() - r.seconds * interval '1 s', (
               SELECT ended FROM mpreg.job WHERE queue = r.queue AND ended IS NOT NULL
+                AND r."countMax" IS NOT NULL
               ORDER BY ended DESC OFFSET greatest(r."countMax" - 1, 0)::bigint LIMIT 1))
             AND NOT (r."ofFailures" IS NOT NULL AND ${IS_FAILURE}) AND ${HAS_NO_HOLD}
           LIMIT 1)
@@ -590,4 +603,5 @@ export const MAY_PRUNE_JOBS = `EXISTS (
             LIMIT 1)
           OR (
             SELECT true FROM ${KEPT_FAILURES} AND ${HAS_NO_LETTER}
+              AND r."ofFailures"->>'countMax' IS NOT NULL
             OFFSET (r."ofFailures"->>'countMax')::float8::bigint LIMIT 1)))`

@@ -257,6 +257,11 @@ export class PostgresJobTables {
     return sql.countJobs(this.#query, { cluster: this.#cluster, queue })
   }
 
+  /** Stores the limits of one kind of process, which {@link count} reports to all others. */
+  async storeRetention(kind: string, limits: string): Promise<void> {
+    await sql.storeRetention(this.#query, { cluster: this.#cluster, kind, limits })
+  }
+
   /** Deletes the ended jobs beyond the limits that have no hold, in bounded batches. */
   async prune(
     { kept, oldestSeconds, queue }: sql.PostgresJobCounts,

@@ -322,6 +322,8 @@ export interface PostgresChoice {
 /** The failure details of a dead letter, without its body. */
 export interface PostgresLetterNote extends Pick<PostgresLetter, 'detail' | 'diedAt' | 'reason'> {
   readonly id: string
+  /** The time of its death and the number of its row, as JSON. */
+  readonly position: string
 }
 
 /** The number of messages delivered to one consumer. */

@@ -137,9 +137,9 @@ export abstract class StoredMessages {
     return rows.map(({ name }) => name)
   }
 
-  /** Lists all dead letters without their bodies. */
-  letterErrors(queue: number): Promise<readonly PostgresLetterNote[]> {
-    return deadLetters.listLetterErrors(this.#query, { queue })
+  /** Lists the dead letters after a position without their bodies, one page at a time. */
+  letterErrors(queue: number, after = '["-infinity", 0]'): Promise<readonly PostgresLetterNote[]> {
+    return deadLetters.listLetterErrors(this.#query, { queue, after })
   }
 
   /** Removes dead letters that no move has reserved, and returns their number. */

@@ -26,6 +26,7 @@ import {
   type ListedFailure,
   type MissedWakeUps,
   mayEndHold,
+  type NeededFailures,
   needsNoInput,
   type OpenPart,
   type PrunedJobs,
@@ -36,6 +37,7 @@ import {
   sparsest,
 } from '../job-table.ts'
 import { backfillJobTags, jobTagRanges } from './job-tag-backfill.ts'
+import { LETTER_KEY_TABLE } from './letter-index.ts'
 import { RowSweep } from './row-sweep.ts'
 
 /**
@@ -118,6 +120,12 @@ const HAS_HOLD = `EXISTS (
     AND name >= '${JOB_PARTS.hold}' AND name < '${JOB_PARTS.hold}${LAST_NAME}'
     AND NOT EXISTS (
       SELECT 1 FROM job_part WHERE queue = job.queue AND id = job.id AND name = hold.value))`
+const IS_OLD_OR_WITHOUT_LETTER = `(since <= ?
+  OR NOT EXISTS (SELECT 1 FROM letter_key WHERE queue = job.queue AND name = job.id))`
+/**
+ * This is well above the number of dead letters that are not indexed, whose runs may have to stay.
+ */
+const OLD_FAILURES_MAX = 5 * JOBS_PRUNED_AT_ONCE
 const someSuspended = (order: string) => `SELECT * FROM (
   SELECT queue, id, since FROM job INDEXED BY job_state
   WHERE queue = ? AND state = 'suspended' ORDER BY submitted ${order}, id ${order} LIMIT ?)`
@@ -190,7 +198,10 @@ const STATEMENTS = {
   setAside: `UPDATE job SET has_ended = 0
     WHERE rowid IN (${OLDEST}) AND (? AND ${IS_FAILURE} OR since > ? AND ${HAS_HOLD})`,
   failures: `SELECT id, since, ${HAS_HOLD} AS hasHold FROM job INDEXED BY job_state
-    WHERE queue = ? AND ${IS_FAILURE} ORDER BY since DESC`,
+    WHERE queue = ? AND ${IS_FAILURE} AND ${IS_OLD_OR_WITHOUT_LETTER} ORDER BY since DESC`,
+  oldFailures: `SELECT id, since, ${HAS_HOLD} AS hasHold FROM ${SET_ASIDE_JOBS}
+    AND ${IS_FAILURE} AND ${IS_OLD_OR_WITHOUT_LETTER} AND since <= ?
+    ORDER BY since LIMIT ${OLD_FAILURES_MAX}`,
   takeBack: `UPDATE job SET has_ended = 1 WHERE queue = ? AND id = ? AND ${SET_ASIDE}`,
   takeBackOld: `UPDATE job SET has_ended = 1
     WHERE rowid IN (SELECT rowid FROM ${SET_ASIDE_JOBS} AND since <= ?
@@ -228,7 +239,7 @@ export class SqliteJobTables implements JobTable {
     onRollback: (undo: () => void) => void,
   ) {
     const isUpgrade = !db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'job_tag'").get()
-    db.exec(JOB_TABLES)
+    db.exec(`${JOB_TABLES}; ${LETTER_KEY_TABLE}`)
     this.#sql = prepared(db, STATEMENTS)
     this.#numberOf = numberOf
     this.tagBackfill = new RowSweep(jobTagRanges(db), onRollback)
@@ -361,8 +372,14 @@ export class SqliteJobTables implements JobTable {
     return Number(this.#sql.held.get(this.#numberOf(queue))?.jobs)
   }
 
-  listFailures(queue: string): ListedFailure[] {
-    return this.#sql.failures.all(this.#numberOf(queue)).map(({ hasHold, id, since }) => ({
+  listFailures(queue: string, needed?: NeededFailures): ListedFailure[] {
+    const { endedUntilMs, withLetterUntilMs = Number.MAX_VALUE } = needed ?? {}
+    const number = this.#numberOf(queue)
+    const rows =
+      endedUntilMs === undefined
+        ? this.#sql.failures.all(number, withLetterUntilMs)
+        : this.#sql.oldFailures.all(number, withLetterUntilMs, endedUntilMs).reverse()
+    return rows.map(({ hasHold, id, since }) => ({
       id: String(id),
       sinceMs: Number(since),
       hasHold: hasHold === 1,

@@ -13,6 +13,9 @@ import {
   type Added,
   changesFor,
   type Fingerprint,
+  type IndexedLetter,
+  type LetterKeys,
+  type LetterQuery,
   type MessagePosition,
   type NewMessage,
   type ParkedMessage,
@@ -28,6 +31,7 @@ import {
   type Unparked,
 } from '../queue-store.ts'
 import { SqliteJobTables } from './job-tables.ts'
+import { LetterIndex } from './letter-index.ts'
 import { MessageTags } from './message-tags.ts'
 import { ParkedIndex } from './parked-index.ts'
 import { ReplaceKeys } from './replace-keys.ts'
@@ -105,7 +109,6 @@ const STATEMENTS = {
    AND NOT EXISTS (SELECT 1 FROM delivery WHERE delivery.id = message.id AND is_taken = 1)
    ORDER BY id LIMIT ?`,
   bury: 'INSERT INTO letter (id, queue, death, letter, body) VALUES (?, ?, ?, ?, ?)',
-  letters: 'SELECT id, letter, body FROM letter WHERE queue = ? ORDER BY death',
   exhume: 'DELETE FROM letter WHERE id = ? RETURNING body',
   putPair: 'INSERT OR REPLACE INTO pair (namespace, key, value, expires) VALUES (?, ?, ?, NULL)',
   removePair: 'DELETE FROM pair WHERE namespace = ? AND key = ?',
@@ -135,6 +138,7 @@ export class SqliteQueueTables implements QueueStore {
   readonly #replaceKeys: ReplaceKeys
   readonly #parked: ParkedIndex
   readonly #tags: MessageTags
+  readonly #letters: LetterIndex
   readonly #served = new Map<string, Served>()
   #lastId = 0
   #hasEnded
@@ -145,6 +149,7 @@ export class SqliteQueueTables implements QueueStore {
     this.#replaceKeys = new ReplaceKeys(db)
     this.#parked = new ParkedIndex(db)
     this.#tags = new MessageTags(db, onRollback)
+    this.#letters = new LetterIndex(db)
     this.jobs = new SqliteJobTables(
       db,
       (queue) => this.#served.get(queue)?.number ?? null,
@@ -328,15 +333,7 @@ export class SqliteQueueTables implements QueueStore {
 
   bodies(queue: string, ids: readonly number[]): readonly (string | null)[] {
     const number = this.#served.get(queue)?.number ?? null
-    const bodies: (string | null)[] = []
-    let charactersLeft = CHARACTERS_MAX
-    for (const id of ids) {
-      const row = this.#sql.body.get(id, number) as { body: string } | undefined
-      bodies.push(row?.body ?? null)
-      charactersLeft -= row?.body.length ?? 0
-      if (charactersLeft <= 0) break
-    }
-    return bodies
+    return firstBodies(ids, (id) => this.#sql.body.get(id, number)?.body as string | undefined)
   }
 
   change(queue: string, changes: readonly QueueChange[]): void {
@@ -388,8 +385,25 @@ export class SqliteQueueTables implements QueueStore {
     return rows.length
   }
 
-  letters(queue: string): readonly StoredLetter[] {
-    return this.#sql.letters.all(this.#find(queue).number) as unknown as StoredLetter[]
+  letters(queue: string, after = 0): readonly StoredLetter[] {
+    return this.#letters.page(this.#find(queue).number, after, CHARACTERS_MAX)
+  }
+
+  indexLetters(_queue: string, letters: readonly LetterKeys[]): readonly number[] {
+    return letters.filter((keys) => !this.#letters.add(keys)).map(({ id }) => id)
+  }
+
+  findLetters(queue: string, query: LetterQuery): readonly IndexedLetter[] {
+    return this.#letters.find(this.#served.get(queue)?.number ?? null, query)
+  }
+
+  letterBodies(queue: string, ids: readonly number[]): readonly (string | null)[] {
+    const number = this.#served.get(queue)?.number ?? null
+    return firstBodies(ids, (id) => this.#letters.body(number, id))
+  }
+
+  missingLetters(_queue: string, ids: readonly number[]): readonly number[] {
+    return this.#letters.missing(ids)
   }
 
   revive(queue: string, id: number, message: Omit<NewMessage, 'body'>): Added | undefined {
@@ -568,6 +582,22 @@ export class SqliteQueueTables implements QueueStore {
     this.#tags.remove(id, id)
     this.#sql.bury.run(id, queue, this.#nextId(0), letter, message.body)
   }
+}
+
+/** Reads bodies up to the one that reaches the size limit. */
+function firstBodies(
+  ids: readonly number[],
+  bodyOf: (id: number) => string | undefined,
+): (string | null)[] {
+  const bodies: (string | null)[] = []
+  let charactersLeft = CHARACTERS_MAX
+  for (const id of ids) {
+    const body = bodyOf(id)
+    bodies.push(body ?? null)
+    charactersLeft -= body?.length ?? 0
+    if (charactersLeft <= 0) break
+  }
+  return bodies
 }
 
 function isUnread(of: Served, { id, rank }: MessagePosition): boolean {

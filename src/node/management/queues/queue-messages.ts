@@ -6,7 +6,13 @@ import {
   type MessageRow,
   PAYLOAD_SHOWN_MAX,
 } from '../../../core/wire/index.ts'
-import { errorOf, peekTagged, type Queue, queueSystem } from '../../../jobs/server/index.ts'
+import {
+  errorOf,
+  letterNotes,
+  peekTagged,
+  type Queue,
+  queueSystem,
+} from '../../../jobs/server/index.ts'
 import type { QueueMessage, Tags } from '../../../jobs/wire/index.ts'
 import type { DeadLetterPage } from '../../../observe/http-api/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
@@ -24,6 +30,14 @@ export interface MessagesQuestion {
   readonly limit: number
   readonly tags?: Tags | undefined
 }
+
+interface Candidate {
+  readonly id: string
+  readonly key: string
+}
+
+/** This is the highest limit that PostgreSQL takes as an integer. */
+const TAGGED_MAX = 2 ** 31 - 1
 
 export interface MessagePage {
   readonly rows: readonly MessageRow[]
@@ -67,18 +81,24 @@ async function deadLetterPage(
   queue: Queue,
   { after, error, limit, tags }: MessagesQuestion,
 ): Promise<DeadLetterPage> {
-  const notes = await queue.operations.letters({ awaitsKeys: error !== null })
-  const tagged = tags && new Set(await queue.operations.taggedLetters(tags, notes.length))
-  const all = notes.filter(({ id }) => tagged?.has(id) ?? true)
-  const kinds = Map.groupBy(
-    all.map((letter) => ({ ...letter, error: REDACTED.text(letter.error) })),
-    (letter) => errorKind(letter.error),
-  )
-  const wanted = (error === null ? all : all.filter((letter) => isErrorLike(letter.error, error)))
-    .map(({ diedAt, id }) => ({ id, key: letterKey(diedAt, id) }))
-    .sort((a, b) => (a.key < b.key ? -1 : 1))
-  const start = wanted.findIndex(({ key }) => key > after)
-  const shown = start < 0 ? [] : wanted.slice(start, start + limit)
+  const tagged = tags && new Set(await queue.operations.taggedLetters(tags, TAGGED_MAX))
+  const groups = new Map<string, DeadLetterGroup>()
+  // A queue can have millions of dead letters, so only the first candidates are kept.
+  let later: Candidate[] = []
+  let total = 0
+  const first = (count: number) => later.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, count)
+  for await (const note of letterNotes(queue.operations, { awaitsKeys: error !== null })) {
+    if (tagged?.has(note.id) === false) continue
+    const form = REDACTED.text(note.error)
+    const kind = errorKind(form)
+    const count = (groups.get(kind)?.count ?? 0) + 1
+    groups.set(kind, { error: form, count, last_at: note.diedAt })
+    if (error !== null && !isErrorLike(note.error, error)) continue
+    total++
+    const key = letterKey(note.diedAt, note.id)
+    if (key > after && later.push({ id: note.id, key }) > 2 * (limit + 1)) later = first(limit + 1)
+  }
+  const shown = first(limit)
   const letters = await queue.operations.lettersOf(shown.map(({ id }) => id))
   return {
     rows: letters.map((letter) => ({
@@ -88,9 +108,9 @@ async function deadLetterPage(
       died_at: letter.died_at,
       consumers: letter.last_delivered_to,
     })),
-    errors: groupsOf(kinds.values()),
-    total: wanted.length,
-    next: start + shown.length < wanted.length ? (shown.at(-1)?.key ?? null) : null,
+    errors: [...groups.values()].sort((a, b) => b.count - a.count),
+    total,
+    next: shown.length < later.length ? (shown.at(-1)?.key ?? null) : null,
   }
 }
 
@@ -118,16 +138,4 @@ function messageRow(message: QueueMessage, attempts: number): MessageRow {
 
 function letterKey(diedAt: number, id: string): string {
   return `${diedAt.toFixed(3).padStart(16, '0')} ${id}`
-}
-
-function groupsOf(
-  kinds: Iterable<readonly { readonly error: string; readonly diedAt: number }[]>,
-): DeadLetterGroup[] {
-  return [...kinds]
-    .map((alike) => ({
-      error: alike.at(-1)?.error ?? '',
-      count: alike.length,
-      last_at: alike.at(-1)?.diedAt ?? null,
-    }))
-    .sort((a, b) => b.count - a.count)
 }

@@ -6,7 +6,7 @@
 
 import { isNothingToReplace, type Outcome } from '../../../../core/storage/index.ts'
 import { errorLine, queueRefusal } from '../../../../core/wire/index.ts'
-import type { Added, NewJob } from '../../../storage/index.ts'
+import { type Added, LETTERS_AT_ONCE, type NewJob } from '../../../storage/index.ts'
 import type { DeadLetter, QueueMessage, QueueSendResult } from '../../../wire/index.ts'
 import { EarlyDelivery } from '../../front/early-delivery.ts'
 import { withId } from '../../front/encryption/encrypted-content.ts'
@@ -16,6 +16,7 @@ import { orderKeyIn } from '../../front/key-options.ts'
 import type { LocalContents } from './contents.ts'
 import type { DeliveryRounds } from './delivery-rounds.ts'
 import type { Replacements } from './keys/replacements.ts'
+import { firstBatch } from './letters/dead-letters.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import type { MessageLifecycle } from './message-lifecycle.ts'
 import type { PendingMessages } from './pending-messages.ts'
@@ -90,9 +91,7 @@ export class Enqueuer implements Intake {
   freeId(asked: string | undefined): string {
     const { deadLetters, env, messages } = this.#state
     const isFree =
-      asked !== undefined &&
-      messages.get(asked) === undefined &&
-      deadLetters.get(asked) === undefined
+      asked !== undefined && messages.get(asked) === undefined && !deadLetters.has(asked)
     return isFree ? asked : env.random.ulid()
   }
 
@@ -167,17 +166,14 @@ export class Enqueuer implements Intake {
   }
 
   /**
-   * Redrives one or all dead letters, as far as the queue has room. Rejects with `StorageError` if
-   * the write fails.
+   * Redrives dead letters, as far as the queue has room. Rejects with `StorageError` if the storage
+   * fails.
+   * @param ids Undefined selects all.
    * @returns The number of redriven messages.
    */
-  redrive(messageId: string | undefined): number | Promise<number> {
-    const store = this.#store
-    const letters = this.#deadLettersFor(messageId)
-    if (store !== undefined) {
-      const redriven = letters.map((letter) => this.#redrive(store, letter))
-      return Promise.all(redriven).then((outcomes) => outcomes.filter(Boolean).length)
-    }
+  redrive(ids: readonly string[] | undefined): number | Promise<number> {
+    if (this.#store !== undefined) return this.#redriveInBatches(this.#store, ids)
+    const letters = [...this.#deadLettersFor(ids)]
     for (const letter of letters) {
       this.#state.jobs.redriving(letter)
       this.#state.deadLetters.remove(letter.message.message_id)
@@ -348,15 +344,38 @@ export class Enqueuer implements Intake {
    * Selects as many dead letters as the queue has room for, except those that are about to be
    * replaced.
    */
-  #deadLettersFor(messageId: string | undefined): DeadLetter[] {
+  #deadLettersFor(ids: readonly string[] | undefined): IteratorObject<DeadLetter> {
     const { config, deadLetters, isClosed } = this.#state
     const room = isClosed ? 0 : Math.max(0, config.max_size - this.backlogSize - this.held)
-    const isFree = messageId !== undefined && room > 0 && !deadLetters.isReserved(messageId)
-    const letters =
-      messageId === undefined
-        ? deadLetters.first(room).map(({ letter }) => letter)
-        : [isFree ? deadLetters.get(messageId) : undefined].filter((letter) => letter !== undefined)
-    return letters.filter(({ message }) => !this.#replacements.hasArrivingSuccessor(message))
+    const free = ids && [...new Set(ids)].filter((id) => !deadLetters.isReserved(id))
+    return (free ? deadLetters.withIds(free) : deadLetters.free())
+      .map(({ letter }) => letter)
+      .filter(({ message }) => !this.#replacements.hasArrivingSuccessor(message))
+      .take(room)
+  }
+
+  /** The letters may not fit into memory together. */
+  async #redriveInBatches(
+    store: MessageStore,
+    ids: readonly string[] | undefined,
+  ): Promise<number> {
+    const { deadLetters } = this.#state
+    // Letters that fail again meanwhile come last, and this count keeps them out.
+    const count = ids?.length ?? deadLetters.size
+    let redriven = 0
+    for (let at = 0; at < count;) {
+      const max = Math.min(LETTERS_AT_ONCE, count - at)
+      const some = ids?.slice(at, at + max)
+      const batch = firstBatch(this.#deadLettersFor(some).take(max))
+      const lastId = batch.at(-1)?.message.message_id
+      if (lastId === undefined && some === undefined) break
+      if (some === undefined) at += batch.length
+      else at += lastId === undefined ? max : some.indexOf(lastId) + 1
+      deadLetters.prefetch(batch.map(({ message }) => message.message_id))
+      const outcomes = await Promise.all(batch.map((letter) => this.#redrive(store, letter)))
+      redriven += outcomes.filter(Boolean).length
+    }
+    return redriven
   }
 
   async #redrive(store: MessageStore, letter: DeadLetter): Promise<boolean> {

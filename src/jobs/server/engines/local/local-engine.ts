@@ -148,7 +148,7 @@ export class LocalEngine implements QueueEngine {
   }
 
   redrive(messageId: string | undefined): MaybePromise<number> {
-    return this.intake.redrive(messageId)
+    return this.intake.redrive(messageId === undefined ? undefined : [messageId])
   }
 
   deadLetters(limit?: number, bytesMax?: number): DeadLetter[] {
@@ -156,7 +156,7 @@ export class LocalEngine implements QueueEngine {
   }
 
   oldestDeadLetterAt(): number | null {
-    return this.deadLetters(1)[0]?.died_at ?? null
+    return this.#state.deadLetters.notes()[0]?.diedAt ?? null
   }
 
   countDeadByError(): readonly CountedError[] {

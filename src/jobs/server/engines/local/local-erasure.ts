@@ -23,6 +23,7 @@ import type { MessageOperations, TaggedMessage } from '../../front/message-opera
 import { givenMsOf, scheduledMsOf } from '../../front/ticks.ts'
 import type { LocalContents } from './contents.ts'
 import type { LocalJobs } from './jobs/local-jobs.ts'
+import { firstBatch } from './letters/dead-letters.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import type { MessageLifecycle } from './message-lifecycle.ts'
 import type { Backlog } from './storage/backlog.ts'
@@ -112,6 +113,7 @@ export class LocalErasure implements ErasureStore {
       contents.map((one) => ({ ...one, payload: new RawJson(one.payload) })),
     )
     const erased: string[] = []
+    this.#state.deadLetters.prefetch(ids)
     for (const { id, job } of meant) {
       const latest = records.peek(id)
       // A cancelled job keeps its message while its handler holds a key.
@@ -138,15 +140,16 @@ export class LocalErasure implements ErasureStore {
       count += found.length
       if (count > 0 && !isDryRun) break
     }
-    const letters = deadLetters
-      .tagged(tags, Number.POSITIVE_INFINITY)
-      .flatMap((id) => deadLetters.get(id) ?? [])
+    const meantLetters = deadLetters
+      .all(tags)
+      .map(({ letter }) => letter)
       .filter(
         (one) =>
           isMeant(one) && !(isJob(one.message) && this.#state.jobs.getNow(one.message.message_id)),
       )
+    if (isDryRun) return { messages: count, deadLetters: meantLetters.reduce((sum) => sum + 1, 0) }
+    const letters = firstBatch(meantLetters)
     const counts = { messages: count, deadLetters: letters.length }
-    if (isDryRun) return counts
     const all = [...found, ...letters].map(({ message }) => message)
     const ids = all.map(({ message_id }) => message_id)
     if (reserved.size > 0 || ids.some((id) => deadLetters.isReserved(id)))
@@ -158,6 +161,7 @@ export class LocalErasure implements ErasureStore {
     const gone = this.#goneAmong(found.flatMap(({ row }) => row ?? []))
     for (const { message, row } of found)
       if (!gone.has(row)) this.#removeMessage(message.message_id, row)
+    deadLetters.prefetch(ids)
     for (const { message } of letters) this.jobs.dropDeadLetter(message.message_id)
     this.#forgetFingerprints(ids, all)
     await journal?.written()

@@ -1,5 +1,6 @@
 /** Operations on individual messages of a local queue. */
 
+import { LETTERS_AT_ONCE } from '../../../storage/index.ts'
 import {
   type DeadLetter,
   type DeathRecord,
@@ -8,8 +9,8 @@ import {
   tagsIn,
 } from '../../../wire/index.ts'
 import { sendOptions } from '../../front/config.ts'
-import { errorOf } from '../../front/dead-letters.ts'
 import { withId } from '../../front/encryption/encrypted-content.ts'
+import type { ListOptions } from '../../front/jobs/job-store.ts'
 import {
   type ChosenMessages,
   IN_FLIGHT_MAX,
@@ -26,6 +27,7 @@ import { type StoredMessage, waitingCopy } from '../../front/stored-message.ts'
 import { inOrder, type LocalContents } from './contents.ts'
 import type { Enqueuer } from './enqueuer.ts'
 import { orderOfMessage } from './event-order.ts'
+import { END } from './letters/dead-letters.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import type { PendingMessages } from './pending-messages.ts'
 
@@ -61,12 +63,12 @@ export class LocalOperations implements MessageOperations {
     this.#transfer = transfer
   }
 
-  async letters(): Promise<readonly LetterNote[]> {
-    return this.#state.deadLetters.list().map((letter) => ({
-      id: letter.message.message_id,
-      error: errorOf(letter),
-      diedAt: letter.died_at,
-    }))
+  async letters(_options?: ListOptions, after?: string): Promise<readonly LetterNote[]> {
+    const { deadLetters, env } = this.#state
+    // Reading a page blocks the process, so other work gets a turn between two pages.
+    if (after !== undefined && after !== END)
+      await new Promise<void>((resolve) => void env.timers.after(0, resolve))
+    return deadLetters.notes(after)
   }
 
   async taggedLetters(tags: Tags, max: number): Promise<readonly string[]> {
@@ -95,12 +97,11 @@ export class LocalOperations implements MessageOperations {
   }
 
   async lettersOf(ids: readonly string[]): Promise<readonly DeadLetter[]> {
-    return ids.flatMap((id) => this.#state.deadLetters.get(id) ?? [])
+    return Array.from(this.#state.deadLetters.withIds(ids), ({ letter }) => letter)
   }
 
   async redrive(ids: readonly string[]): Promise<number> {
-    const counts = await Promise.all(ids.map((id) => this.#enqueuer.redrive(id)))
-    return counts.reduce((sum, count) => sum + count, 0)
+    return this.#enqueuer.redrive(ids)
   }
 
   isRedriving(id: string): boolean {
@@ -109,7 +110,12 @@ export class LocalOperations implements MessageOperations {
 
   async removeLetters(ids: readonly string[]): Promise<number> {
     const { deadLetters } = this.#state
-    return this.#forgetLetters(ids.filter((id) => !deadLetters.isReserved(id)))
+    let removed = 0
+    for (let at = 0; at < ids.length; at += LETTERS_AT_ONCE) {
+      const some = ids.slice(at, at + LETTERS_AT_ONCE)
+      removed += await this.#forgetLetters(some.filter((id) => !deadLetters.isReserved(id)))
+    }
+    return removed
   }
 
   async heldBy(consumer: string): Promise<readonly InFlightMessage[]> {
@@ -208,7 +214,7 @@ export class LocalOperations implements MessageOperations {
 
   async reserveLetters(_move: string, ids: readonly string[]): Promise<readonly DeadLetter[]> {
     this.#checkStays()
-    return ids.flatMap((id) => this.#state.deadLetters.reserve(id) ?? [])
+    return this.#state.deadLetters.reserve(ids)
   }
 
   async settleLetters(
@@ -227,7 +233,7 @@ export class LocalOperations implements MessageOperations {
     const { config, deadLetters, defaults, name } = this.#state
     if (!config.enable_dead_letter_queue) throw new Error(`queue ${name} keeps no dead letters`)
     // The source node was killed, and is sending the dead letter again.
-    if (deadLetters.get(id) !== undefined) return
+    if (deadLetters.has(id)) return
     const all = sendOptions(name, options, defaults)
     const message = this.#state.createMessage(id, topic, payload, guarantee, all)
     await this.#transfer.takeOverLetter({ message, ...death })
@@ -245,6 +251,7 @@ export class LocalOperations implements MessageOperations {
 
   async #forgetLetters(ids: readonly string[]): Promise<number> {
     const { deadLetters, journal } = this.#state
+    deadLetters.prefetch(ids)
     const numbers = ids.flatMap((id) => deadLetters.remove(id) ?? [])
     for (const number of numbers) journal?.record(['forget', number])
     await journal?.written()

@@ -4,10 +4,11 @@
  */
 
 import { type Clock, copiedText } from '../../../../core/base/index.ts'
+import { lettersRefusal, type QueueRefusal } from '../../../../core/wire/index.ts'
 import type { QueueMessage, QueueProgress } from '../../../wire/index.ts'
 import { EVENTS_QUEUE, TOMBSTONE_PREFIX } from '../../../wire/index.ts'
-import { DeadLetters } from '../../front/dead-letters.ts'
-import { type OutcomeLimits, outcomeLimitsOf } from '../../front/jobs/job-store.ts'
+import { jobsInMemoryMax, lettersInMemoryMax } from '../../front/count-limits.ts'
+import { type OutcomeSettings, outcomeLimitsOf } from '../../front/jobs/job-store.ts'
 import { type QueueInit, QueueState } from '../../front/queue-state.ts'
 import type { StoredMessage } from '../../front/stored-message.ts'
 import { DeliveryLimits } from './delivery-limits.ts'
@@ -15,13 +16,14 @@ import { EventOrder } from './event-order.ts'
 import { FlowRanks } from './flow-ranks.ts'
 import { IndexedMessages } from './indexed-messages.ts'
 import { JobRecords } from './jobs/job-records.ts'
+import { DeadLetters } from './letters/dead-letters.ts'
 import { RoundScheduler } from './round-scheduler.ts'
 import { Journal, type QueuePlace } from './storage/journal.ts'
 
 export interface LocalQueueInit extends QueueInit {
   /** Where the messages are stored. By default they are kept only in memory. */
   readonly place?: QueuePlace | undefined
-  readonly outcomeLimits?: OutcomeLimits | undefined
+  readonly outcomeLimits?: OutcomeSettings | undefined
 }
 
 export class LocalQueueState extends QueueState {
@@ -48,9 +50,10 @@ export class LocalQueueState extends QueueState {
   constructor(init: LocalQueueInit) {
     super(init)
     const { env, name, outcomeLimits, place } = init
-    const limits = () => outcomeLimitsOf(this.config, outcomeLimits)
-    this.deadLetters = new DeadLetters(name, env.log.errors, this.tally)
+    const unwrittenMax = place ? undefined : jobsInMemoryMax(name)
+    const limits = () => outcomeLimitsOf(this.config, outcomeLimits, unwrittenMax)
     this.journal = place && new Journal(env, name, place)
+    this.deadLetters = new DeadLetters(this, place, this.journal)
     this.rounds = new RoundScheduler(env.timers, place !== undefined)
     this.limits = new DeliveryLimits(this, this.rounds)
     this.progress = new ProgressNotes(env.clock)
@@ -74,6 +77,14 @@ export class LocalQueueState extends QueueState {
   override createMessage(...parts: Parameters<QueueState['createMessage']>): QueueMessage {
     const message = super.createMessage(...parts)
     return this.eventOrder?.assign(message) ?? message
+  }
+
+  override get newWorkRefusal(): QueueRefusal | undefined {
+    const { config, deadLetters, journal, name } = this
+    if (deadLetters.size === 0 || journal !== undefined || config.dead_letters_max !== null)
+      return undefined
+    const max = lettersInMemoryMax(name, config)
+    return deadLetters.size < max ? undefined : lettersRefusal(name, max)
   }
 
   addTombstone(id: string, forMs: number): void {

@@ -108,7 +108,7 @@ export class LocalTransfer implements MessageTransfer {
   #nextLetters(max: number, bytesMax: number): LeavingMessage[] {
     const out: LeavingMessage[] = []
     let bytes = 0
-    for (const { letter, number } of this.#state.deadLetters.first(max)) {
+    for (const { letter, number } of this.#state.deadLetters.free().take(max)) {
       bytes += messageBytes(letter.message)
       if (bytes > bytesMax && out.length > 0) break
       out.push({ number, message: letter.message, letter, stored: undefined })
@@ -118,6 +118,7 @@ export class LocalTransfer implements MessageTransfer {
 
   async moved(batch: readonly LeavingMessage[]): Promise<void> {
     const { deadLetters, journal } = this.#state
+    deadLetters.prefetch(batch.map(({ message }) => message.message_id))
     for (const { message, number, stored } of batch) {
       if (stored === undefined) {
         deadLetters.remove(message.message_id)

@@ -450,10 +450,11 @@ export class MessageLifecycle {
     this.#pending.end(stored)
   }
 
-  /** Adds a dead letter that is already stored, and drops the oldest ones above the limit. */
+  /** Adds a dead letter that is already stored, and drops the oldest ones above a written limit. */
   keepLetter(letter: DeadLetter, number: number): void {
     const { config, deadLetters, journal, tally } = this.#state
     deadLetters.add(letter, number)
+    if (config.dead_letters_max === null) return
     const dropped = deadLetters.trim(config.dead_letters_max)
     for (const oldest of dropped) journal?.record(['forget', oldest])
     tally.droppedLetters(dropped.length, config.dead_letters_max)

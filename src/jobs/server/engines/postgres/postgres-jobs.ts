@@ -45,7 +45,7 @@ import {
   type JobStore,
   type JobWatcher,
   jobReport,
-  type OutcomeLimits,
+  type OutcomeSettings,
   outcomeLimitsOf,
   type StoredJob,
   WAITS_LISTED,
@@ -403,9 +403,9 @@ export class PostgresJobs implements JobStore, SignalledJobs {
   }
 
   /** Deletes the ended jobs beyond the limits, and returns the counts that remain. */
-  async prune(counts: PostgresJobCounts, ofNode?: OutcomeLimits): Promise<PostgresJobCounts> {
+  async prune(counts: PostgresJobCounts, ofNode?: OutcomeSettings): Promise<PostgresJobCounts> {
     const limits = outcomeLimitsOf(this.#state.config, ofNode)
-    const ofFailures = failureLimitsOf(this.#state.config, limits)
+    const ofFailures = failureLimitsOf(this.#state, limits)
     const sparesFailures = ofFailures !== undefined
     const { dropped, kept } = await this.#store.prune(counts, limits, { sparesFailures })
     this.#outcomesDropped += dropped

@@ -63,7 +63,7 @@ export class PostgresLetters {
 
   /** Called when a dead letter that the queue keeps has been added, possibly from another queue. */
   kept(): Promise<void> {
-    this.#limitToKeep = this.#rows.state.config.dead_letters_max
+    this.#limitToKeep = this.#rows.state.config.dead_letters_max ?? Number.POSITIVE_INFINITY
     return this.prune()
   }
 
@@ -79,7 +79,7 @@ export class PostgresLetters {
   async #prune(): Promise<void> {
     const { counts, number, state, store } = this.#rows
     const { dead_letters_max: limit, enable_dead_letter_queue: isEnabled } = state.config
-    const max = Math.max(limit, this.#limitToKeep)
+    const max = Math.max(limit ?? Number.POSITIVE_INFINITY, this.#limitToKeep)
     if (this.#unwanted.length > 0) {
       const ids = [...this.#unwanted]
       const removed = await store.removeLetters(number, ids)

@@ -11,6 +11,7 @@ import type {
 } from '../../../wire/index.ts'
 import { errorOf } from '../../front/dead-letters.ts'
 import { REPEAT_WINDOW_MS } from '../../front/idempotent-sends.ts'
+import type { ListOptions } from '../../front/jobs/job-store.ts'
 import { messageIn } from '../../front/message-format.ts'
 import {
   type ChosenMessages,
@@ -57,12 +58,11 @@ export class PostgresOperations implements MessageOperations {
     this.#deps = deps
   }
 
-  async letters(): Promise<readonly LetterNote[]> {
+  async letters(_options?: ListOptions, after?: string): Promise<readonly LetterNote[]> {
     const { number, store } = this.#deps
-    return (await store.letterErrors(number)).map(({ detail, diedAt, id, reason }) => ({
-      id,
+    return (await store.letterErrors(number, after)).map(({ detail, reason, ...note }) => ({
+      ...note,
       error: errorOf({ detail, reason: reason as DeadLetterReason }),
-      diedAt,
     }))
   }
 

@@ -27,7 +27,7 @@ describe('errors of messages', () => {
     tally.add('timeout', 1)
     tally.add('timeout', 1_000)
     tally.add('refused', 1_000)
-    tally.remove('refused')
+    tally.remove(tally.keyOf('refused'))
     expect(tally.list()).toEqual([{ error: 'timeout', count: 2, lastAt: 1_000, lately: 1 }])
   })
 

@@ -39,8 +39,11 @@ export class ErrorCounts {
     this.#forms = forms
   }
 
-  /** @param at When the error occurred, in Unix seconds. */
-  add(whole: string, at: number): void {
+  /**
+   * @param at When the error occurred, in Unix seconds.
+   * @returns The key under which it is counted. There are at most 51 at a time.
+   */
+  add(whole: string, at: number): string {
     const text = this.#forms.text(whole)
     const kind = errorKind(text)
     const isListed = this.#errors.has(kind) || this.#errors.size < ERRORS_MAX
@@ -54,12 +57,17 @@ export class ErrorCounts {
       lastAt: Math.max(at, known?.lastAt ?? at),
       lately: known === undefined || at - known.lastAt > LATELY_SECONDS ? 1 : known.lately + 1,
     })
+    return key
   }
 
-  /** Decrements the count when a message with this error is removed. */
-  remove(whole: string): void {
+  /** Returns the key under which an error that has been added is most likely counted. */
+  keyOf(whole: string): string {
     const kind = errorKind(this.#forms.text(whole))
-    const key = this.#errors.has(kind) ? kind : OTHERS
+    return this.#errors.has(kind) ? kind : OTHERS
+  }
+
+  /** Decrements the count under a key when a message with its error is removed. */
+  remove(key: string): void {
     const known = this.#errors.get(key)
     if (known === undefined) return
     const count = known.count - 1

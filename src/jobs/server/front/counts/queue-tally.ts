@@ -15,7 +15,7 @@ import {
   NAME_CHARACTERS_MAX,
   REDACTED,
 } from '../../../../core/telemetry/index.ts'
-import type { Message, QueueRefusal } from '../../../../core/wire/index.ts'
+import { type Message, type QueueRefusal, queueRefusal } from '../../../../core/wire/index.ts'
 import type { FailureLimits } from '../../../storage/index.ts'
 import type {
   DeadLetterReason,
@@ -102,8 +102,12 @@ export class QueueTally {
     if (code === 'queue_closed') return
     this.#counts[code === 'duplicate_message' ? 'messages_duplicate' : 'messages_refused']++
     if (code === 'message_too_large') this.#observer?.tooLarge?.(this.#name, text)
+    const hasRemedy = code === 'queue_full' && text !== queueRefusal(code).text
     if (code === 'queue_full' || code === 'key_full')
-      this.#warn(code, `refuses messages: ${text}; add consumers, or raise the limit`)
+      this.#warn(
+        code,
+        `refuses messages: ${text}${hasRemedy ? '' : '; add consumers, or raise the limit'}`,
+      )
   }
 
   /** @param consumers The number of consumers that got the message. */
@@ -211,10 +215,12 @@ export class QueueTally {
     const size = charactersMax
       ? `. Without storage, it also keeps only ${charactersMax} characters of them`
       : ''
+    const hasCount = Number.isFinite(countMax)
+    const count = hasCount ? `, and at most ${countMax} without a dead letter` : ''
     this.#prunedFailures += ids.length
     this.#warn(
       'runs',
-      `deletes failed runs (${this.#prunedFailures} so far, such as ${ids[0]}), because it keeps them for ${seconds} s, and at most ${countMax} without a dead letter; retry them sooner, or raise ${time} and keepJobsMax above these values${size}`,
+      `deletes failed runs (${this.#prunedFailures} so far, such as ${ids[0]}), because it keeps them for ${seconds} s${count}; retry them sooner, or raise ${time}${hasCount ? ' and keepJobsMax' : ''}${size}`,
     )
   }
 

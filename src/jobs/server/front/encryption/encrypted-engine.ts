@@ -83,10 +83,10 @@ function encryptedSettlements(inner: Settlements, keys: JobKeys): Settlements {
 
 function encryptedOperations(inner: MessageOperations, cipher: QueueCipher): MessageOperations {
   return overriding<MessageOperations, Unwrapped['operations']>(inner, {
-    letters: async (options) =>
+    letters: async (options, after) =>
       decryptAll(
         cipher,
-        inner.letters(),
+        inner.letters(undefined, after),
         (_, note) => ({
           ...note,
           error: cipher.decryptText(note.id, 'error', note.error),

@@ -195,17 +195,22 @@ export interface FailedParent {
   readonly cause: JobReference
 }
 
-/** The limits on how many job outcomes each queue keeps, and for how long. */
+/** The limits on how many job outcomes a queue keeps, and for how long. */
 export interface OutcomeLimits {
   readonly seconds: number
+  /** It is infinite if only the time applies. */
   readonly countMax: number
   /** Replaces {@link OUTCOME_CHARACTERS_MAX} while the oldest result has not been read. */
   readonly unreadCharactersMax: number
 }
 
-export const OUTCOME_LIMITS: OutcomeLimits = {
+/** The limits of a process for all its queues. The count is set only if the user has written it. */
+export interface OutcomeSettings extends Omit<OutcomeLimits, 'countMax'> {
+  readonly countMax?: number | undefined
+}
+
+export const OUTCOME_SETTINGS: OutcomeSettings = {
   seconds: 86_400,
-  countMax: 10_000,
   unreadCharactersMax: 128_000_000,
 }
 /** The limit on the total text that an in-memory queue keeps for its ended jobs. */
@@ -213,11 +218,18 @@ export const OUTCOME_CHARACTERS_MAX = 32_000_000
 /** The maximum number of blocked jobs that a summary lists. */
 export const WAITS_LISTED = 20
 
-/** The options of a queue override the settings of its node. */
-export function outcomeLimitsOf(config: QueueConfig, ofNode = OUTCOME_LIMITS): OutcomeLimits {
+/**
+ * The options of a queue override the settings of its node.
+ * @param unwrittenMax The count that applies if neither has one. A queue with a storage has none.
+ */
+export function outcomeLimitsOf(
+  config: QueueConfig,
+  ofNode = OUTCOME_SETTINGS,
+  unwrittenMax = Number.POSITIVE_INFINITY,
+): OutcomeLimits {
   return {
     seconds: config.keep_jobs_seconds ?? ofNode.seconds,
-    countMax: config.keep_jobs_max ?? ofNode.countMax,
+    countMax: config.keep_jobs_max ?? ofNode.countMax ?? unwrittenMax,
     unreadCharactersMax: ofNode.unreadCharactersMax,
   }
 }

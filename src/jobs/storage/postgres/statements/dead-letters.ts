@@ -6,6 +6,7 @@
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import type { DeadLetterReason } from '../../../wire/index.ts'
+import { LETTERS_AT_ONCE } from '../../queue-store.ts'
 import { OWN_DELIVERIES_MAX } from '../functions/fragments.ts'
 import { enqueueRedriven, REDRIVEN_COLUMNS } from '../life-cycle.ts'
 import type { PostgresLetter, PostgresLetterNote, PostgresMessage } from '../queue-store-types.ts'
@@ -41,11 +42,14 @@ export const listLetters = statement<Selection, PostgresLetter>(`
   ORDER BY died, id
   LIMIT @max`)
 
-export const listLetterErrors = statement<{ queue: number }, PostgresLetterNote>(`
-  SELECT name AS id, reason, detail, extract(epoch FROM died)::float8 AS "diedAt"
-  FROM mpreg.message
+export const listLetterErrors = statement<{ queue: number; after: string }, PostgresLetterNote>(`
+  SELECT name AS id, reason, detail, extract(epoch FROM died)::float8 AS "diedAt",
+         json_build_array(died, id)::text AS position
+  FROM mpreg.message letter
   WHERE queue = @queue AND ${DEAD}
-  ORDER BY died, id`)
+    AND (died, id) > ((@after::json->>0)::timestamptz, (@after::json->>1)::bigint)
+  ORDER BY died, letter.id
+  LIMIT ${LETTERS_AT_ONCE}`)
 
 export const deleteLetters = statement<{ queue: number; ids: readonly string[] }>(`
   DELETE FROM mpreg.message

@@ -8,6 +8,7 @@ import {
   JOB_HOLD_SECONDS,
   JOBS_PRUNED_AT_ONCE,
   type ListedFailure,
+  type NeededFailures,
 } from '../../../../storage/index.ts'
 import { failureLimitsOf } from '../../../front/jobs/failure-limits.ts'
 import { OUTCOME_CHARACTERS_MAX } from '../../../front/jobs/job-store.ts'
@@ -31,36 +32,51 @@ export class FailurePruning {
     this.#isRunning = true
     try {
       do await journal?.flushed()
-      while (this.#prune(await jobs.archive.table.listFailures(name)) === JOBS_PRUNED_AT_ONCE)
+      while (
+        this.#prune(await jobs.archive.table.listFailures(name, this.#needed())) ===
+        JOBS_PRUNED_AT_ONCE
+      )
     } catch {
       // The journal already reports storage failures, and the next round prunes what is left.
     }
     this.#isRunning = false
   }
 
+  #limits(): FailureLimits {
+    const { isDurable, outcomeLimits: usual } = this.#state.jobs.archive
+    const own = failureLimitsOf(this.#state, usual)
+    // If the option has been turned off, the runs that it has spared get the usual limits.
+    if (own === undefined) return { ...usual, expiresLetters: true }
+    return isDurable ? own : { ...own, charactersMax: OUTCOME_CHARACTERS_MAX }
+  }
+
+  #needed(): NeededFailures {
+    const { countMax, expiresLetters, seconds } = this.#limits()
+    const oldMs = this.#state.jobs.nowMs() - seconds * 1000
+    return {
+      endedUntilMs: Number.isFinite(countMax) ? undefined : oldMs,
+      withLetterUntilMs: expiresLetters ? oldMs : 0,
+    }
+  }
+
   /** Deletes one batch, and returns its size. */
   #prune(failures: readonly ListedFailure[]): number {
     const { config, jobs, tally } = this.#state
     if (jobs.isClosed || jobs.nowMs() - jobs.mergedAtMs < MERGE_GRACE_MS) return 0
-    const usual = jobs.archive.outcomeLimits
-    const limits = failureLimitsOf(config, usual)
-    const own =
-      limits && !jobs.archive.isDurable
-        ? { ...limits, charactersMax: OUTCOME_CHARACTERS_MAX }
-        : limits
-    // If the option has been turned off, the runs that it has spared get the usual limits.
-    const ids = this.#unchanged(this.#beyond(failures, own ?? { ...usual, expiresLetters: true }))
+    const limits = this.#limits()
+    const ids = this.#unchanged(this.#beyond(failures, limits))
     for (const id of ids) {
-      if (own !== undefined) jobs.messages?.dropDeadLetter(id)
+      if (config.keep_failed_runs) jobs.messages?.dropDeadLetter(id)
       jobs.remove(id)
     }
-    if (own !== undefined) tally.prunedFailures(ids, own)
+    if (config.keep_failed_runs) tally.prunedFailures(ids, limits)
     return ids.length
   }
 
   #beyond(failures: readonly ListedFailure[], limits: FailureLimits): ListedFailure[] {
     const { deadLetters, jobs } = this.#state
     const nowMs = jobs.nowMs()
+    deadLetters.prefetch(failures.map(({ id }) => id))
     let { charactersMax: charactersLeft = Number.POSITIVE_INFINITY, countMax: runsLeft } = limits
     function takeRoom(characters = 0): boolean {
       charactersLeft -= characters
@@ -70,7 +86,7 @@ export class FailurePruning {
       if (deadLetters.redriving.has(id) || deadLetters.isReserved(id)) return false
       const ageSeconds = (nowMs - sinceMs) / 1000
       const isOld = ageSeconds >= limits.seconds
-      const isBeyond = deadLetters.get(id)
+      const isBeyond = deadLetters.has(id)
         ? isOld && limits.expiresLetters
         : !takeRoom(characters) || isOld
       return isBeyond && !(hasHold && ageSeconds < JOB_HOLD_SECONDS) && !jobs.archive.isPinned(id)

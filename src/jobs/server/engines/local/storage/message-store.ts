@@ -216,13 +216,7 @@ export class MessageStore {
     const { keys, queues } = this.#storage.now
     if (keys.get(PAUSED, name, 0) !== undefined) gate.stop('paused')
     sends.onForget(() => void this.#removeOldKeys())
-    for (const { body, id, letter } of queues.letters(name)) {
-      const found = readIntact(log, `dead letter ${id} of queue ${name}`, () => ({
-        message: this.#messageIn(body, true),
-        ...(JSON.parse(letter) as Omit<DeadLetter, 'message'>),
-      }))
-      if (found !== undefined) deadLetters.add(found, id)
-    }
+    deadLetters.restore()
     const windowMs = config.deduplication_window_seconds * 1000
     for (const { endsMs, text } of queues.fingerprints(name, this.#nowMs())) {
       if (text.startsWith(KEY_PREFIX)) sends.accepted(text.slice(KEY_PREFIX.length))

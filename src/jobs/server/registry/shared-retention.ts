@@ -1,0 +1,77 @@
+/**
+ * Nodes and workers all prune the ended jobs in their database, so none may prune by shorter limits
+ * than the others were set to. Each of the two kinds stores the limits that its user has written.
+ * Replicas have identical settings, so the node that starts last decides for all of them.
+ */
+import type { PostgresQueueStore } from '../../storage/index.ts'
+import { OUTCOME_SETTINGS, type OutcomeSettings } from '../front/jobs/job-store.ts'
+
+type PrunerKind = 'nodes' | 'workers'
+
+/** The limits that a user has written. */
+interface WrittenRetention {
+  readonly seconds?: number | undefined
+  readonly countMax?: number | undefined
+}
+
+/** The stored limits of each kind, as they were last read. */
+export type KnownRetention = Map<string, WrittenRetention>
+
+export class SharedRetention {
+  readonly #kind: PrunerKind
+  readonly #own: WrittenRetention
+  readonly #stored: KnownRetention
+  #isPublished = false
+
+  constructor(
+    kind: PrunerKind,
+    { countMax, seconds }: WrittenRetention,
+    known: KnownRetention = new Map(),
+  ) {
+    this.#stored = known
+    this.#kind = kind
+    this.#own = { seconds, countMax }
+  }
+
+  /** A node's settings do not tell a written time from the default, so equal means unwritten. */
+  static ofNode({ countMax, seconds } = OUTCOME_SETTINGS): SharedRetention {
+    const isWritten = seconds !== OUTCOME_SETTINGS.seconds
+    return new SharedRetention('nodes', { countMax, seconds: isWritten ? seconds : undefined })
+  }
+
+  /** The limits by which this process prunes, as far as it knows the stored ones. */
+  get settings(): OutcomeSettings {
+    const [nodes, workers] = [this.#stored.get('nodes'), this.#stored.get('workers')]
+    const { countMax, seconds } = this.#own
+    const isWorker = this.#kind === 'workers'
+    const longest = (...times: (number | undefined)[]) => Math.max(...times.map((one) => one ?? 0))
+    // A stored limit never shortens a default, because its process may have been removed.
+    return {
+      ...OUTCOME_SETTINGS,
+      seconds:
+        seconds === undefined
+          ? longest(OUTCOME_SETTINGS.seconds, nodes?.seconds, workers?.seconds)
+          : longest(seconds, isWorker ? nodes?.seconds : undefined),
+      countMax: countMax && Math.max(countMax, (isWorker && nodes?.countMax) || 0),
+    }
+  }
+
+  /**
+   * Notes what the database has, and stores the own limits once. Rejects with `StorageError` if
+   * that fails.
+   * @param text The stored limits of each kind, as JSON.
+   */
+  async update(text: string | null, store: PostgresQueueStore['jobs']): Promise<void> {
+    const stored = JSON.parse(text ?? '{}') as Record<string, WrittenRetention>
+    for (const [kind, limits] of Object.entries(stored)) this.#stored.set(kind, limits)
+    if (this.#isPublished) return
+    const own = JSON.stringify(this.#own)
+    // Workers are separate programs, so one without limits leaves those of another.
+    const isSilent = this.#kind === 'workers' && own === '{}'
+    if (!isSilent && own !== JSON.stringify(stored[this.#kind] ?? {})) {
+      await store.storeRetention(this.#kind, own)
+      this.#stored.set(this.#kind, this.#own)
+    }
+    this.#isPublished = true
+  }
+}
