@@ -98,7 +98,7 @@ function applyCrossRules(
   place: Place,
 ): Settings {
   checkTls(checked, place)
-  checkCredentials(checked, isGiven, place)
+  checkCredentials(checked, (key) => rawOf(key) !== null, place)
   if (place.style === 'file') checkCredentialNames(checked, place)
   checkRouting(checked, place)
   const local = withDevelopment(
