@@ -23,11 +23,12 @@ import type {
   SystemDoctor,
   SystemSource,
 } from '../../core/telemetry/index.ts'
-import type { FabricMessage, FabricScan, Frame, Subject } from '../../core/wire/index.ts'
+import type { Command, FabricMessage, FabricScan, Frame, Subject } from '../../core/wire/index.ts'
 import type { Offers, RoleHandler } from '../fabric/index.ts'
 import type { ActionDefinition, ActionSubject } from './action.ts'
 import type { CatalogReader, FabricHost, SystemHost } from './hosts.ts'
 import type { SystemPage, SystemTableRow } from './page.ts'
+import type { PublicationKeeper } from './publication-keeper.ts'
 
 /**
  * The static declaration of a system.
@@ -325,6 +326,14 @@ export interface FabricPart {
   >
   /** Called when a link to a node is opened or lost. */
   linked?(nodeId: string, isUp: boolean): void
+  /** @internal */
+  readonly publications?: PublicationKeeper
+  /**
+   * Returns whether a command concerns data of this cluster. It then goes to no other cluster,
+   * unless it names one.
+   * @internal
+   */
+  staysInCluster?(command: Command): boolean
 }
 
 /**

@@ -43,4 +43,5 @@ export type {
   SystemTableRow,
   TableExplanation,
 } from './page.ts'
+export type { PublicationKeeper, PublicationOutcome } from './publication-keeper.ts'
 export { THIS_NODE, withNodeNamed } from './this-node.ts'

@@ -34,6 +34,7 @@ import {
   parseFrame,
   type RawJson,
   renderMessage,
+  type SizeLimit,
   traceContextIn,
   withTraceContext,
 } from '../wire/index.ts'
@@ -41,6 +42,7 @@ import { Copies } from './copies.ts'
 import { Copy, CopyBatches, type ForwardingLinks, type RefusedCopies } from './copy-batches.ts'
 import { topicProblem } from './exchange.ts'
 import { nodeToken, TOKEN_LENGTH } from './node-token.ts'
+import { askingForReceipts, type PublicationOrigin, receiptAddress } from './receipts.ts'
 import { type ReplyRoute, ReplyRoutes } from './reply-routes.ts'
 import { messageKey } from './seen-messages.ts'
 import {
@@ -101,6 +103,8 @@ export interface PubsubForwardingDeps extends RefusedCopies {
   readonly deliver: (message: Message) => number
   /** Called for each publication that begins at this node. */
   readonly onPublished?: (topic: string, plan: TopicPlan) => void
+  /** Called after the delivery of a copy that asks for a receipt, and also for a repeated one. */
+  readonly onReceiptWanted?: (message: Message, origin: PublicationOrigin) => void
   readonly hubs?: {
     /**
      * Returns the hubs that relay a topic published here to subscribers that the catalog does not
@@ -196,6 +200,7 @@ export class PubsubForwarding {
   readonly #batches: CopyBatches
   readonly #routes: ForwardingRoutes
   readonly #onPublished: PubsubForwardingDeps['onPublished']
+  readonly #onReceiptWanted: PubsubForwardingDeps['onReceiptWanted']
   readonly #hubs: PubsubForwardingDeps['hubs']
   readonly #deliver: (message: Message) => number
   readonly #tracer: Tracer | undefined
@@ -241,6 +246,7 @@ export class PubsubForwarding {
     this.#routes = routes
     this.#hubs = deps.hubs
     this.#onPublished = deps.onPublished
+    this.#onReceiptWanted = deps.onReceiptWanted
     this.#deliver = deps.deliver
     this.#tracer = deps.tracer
     this.#log = env.log.scope('pubsub')
@@ -265,15 +271,27 @@ export class PubsubForwarding {
    * Forwards a message that was published on this node, by a client or in-process, to the other
    * nodes that have subscribers.
    * @param span The span of the publication, if it is traced.
+   * @param wantsReceipts Whether the copies ask their receivers for a receipt.
    */
-  published(message: Message, span?: TraceSpan): PlanReason {
+  published(message: Message, span?: TraceSpan, wantsReceipts = false): PlanReason {
     const plan = this.#plans.for(message.topic)
     this.#published[plan.reason]++
     this.#onPublished?.(message.topic, plan)
     if (message.messageId !== '' && message.topic !== '')
-      this.#forward(message, plan, undefined, span?.context)
+      this.#forward(message, plan, undefined, span?.context, wantsReceipts)
     else if (plan.targets.length > 0) this.#counts.unaddressable++
     return plan.reason
+  }
+
+  /** Returns the lowest size limit among the links on which a publication would leave this node. */
+  sizeLimitFor(topic: string): SizeLimit | undefined {
+    let lowest: SizeLimit | undefined
+    for (const target of this.#plans.for(topic).targets) {
+      const hop = this.#links.isConnected(target.nodeId) ? target.nodeId : this.#hopTo(target)
+      const limit = hop === undefined ? undefined : this.#links.sizeLimit?.(hop)
+      if (limit !== undefined && limit.bytesMax < (lowest?.bytesMax ?? Infinity)) lowest = limit
+    }
+    return lowest
   }
 
   /**
@@ -336,6 +354,8 @@ export class PubsubForwarding {
   #receive(from: string, headers: FabricHeaders, read: ReadMessage | undefined): Reception {
     const reception = this.#deliverAndRelay(from, headers, read)
     this.#received[reception]++
+    const origin = reception === 'loop' ? undefined : receiptAddress(headers, from)
+    if (origin !== undefined && read !== undefined) this.#onReceiptWanted?.(read.message, origin)
     return reception
   }
 
@@ -394,6 +414,7 @@ export class PubsubForwarding {
     plan: TopicPlan,
     inbound: Inbound | undefined,
     trace: TraceContext | undefined,
+    wantsReceipts = false,
   ): number {
     const reply = this.#replyTarget(message.topic, plan)
     const hubs = (inbound === undefined && this.#hubs?.hubsFor?.(message.topic)) || NO_HUBS
@@ -403,6 +424,7 @@ export class PubsubForwarding {
     if (served === plan.everyone && left === undefined && reply === undefined) return 0
     let headers = this.#nextHeaders(message, inbound, trace)
     if (headers === undefined) return 0
+    if (wantsReceipts) headers = askingForReceipts(headers)
     if (left !== undefined) headers = { ...headers, metadata: withServed(headers.metadata, served) }
     const servedBefore = tokensOf(served)
     const copies = new Copies(message, plan, headers, inbound?.from, servedBefore)
@@ -475,6 +497,11 @@ export class PubsubForwarding {
       // That hop has already had the message, and has forwarded it according to its own catalog.
       this.#counts.copies_spared++
     } else copies.addHop(hop, token)
+  }
+
+  #hopTo(target: TopicTarget): string | undefined {
+    const headers = this.#routes.nextHeaders(undefined, '')
+    return headers && this.#routes.nextHop(target, headers)
   }
 
   #canWait({ clusterId, nodeId }: Pick<TopicTarget, 'nodeId' | 'clusterId'>): boolean {

@@ -8,6 +8,7 @@ const OF_FABRIC: readonly PropertyKey[] = [
   'coordination',
   'presence',
   'publish',
+  'publishAndWait',
   'queues',
   'subscribe',
   'users',

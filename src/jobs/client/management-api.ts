@@ -6,7 +6,7 @@ import type { CamelCased } from '../../core/base/index.ts'
 import type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy, Tags } from '../wire/browser.ts'
 
 /** The options of a queue, such as `maxRetries`. Omitted options take the node's defaults. */
-export type QueueOptions = CamelCased<QueueConfig>
+export type QueueOptions = CamelCased<Omit<QueueConfig, 'declared_ttl_seconds'>>
 
 /** The result of declaring or updating a queue. */
 export interface DeclaredQueue {
@@ -40,10 +40,7 @@ export interface ScheduleOptions<T = unknown> {
   readonly payload?: T | undefined
   /** The topic of each scheduled message. Defaults to the name of the queue. */
   readonly topic?: string | undefined
-  /**
-   * The priority of each message, for queues of the type `priority`. Higher values are delivered
-   * first.
-   */
+  /** Messages with a higher priority are delivered first. The default is 0. */
   readonly priority?: number | undefined
   readonly orderKey?: string | undefined
   /** With this key, each scheduled message replaces the previous one if that is still waiting. */

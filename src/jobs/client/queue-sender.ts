@@ -30,10 +30,7 @@ import { PREPARED_FOR, sendInTransaction } from './transactional-send.ts'
 export interface SendOptions {
   /** The topic of the message. Defaults to the name of the queue. */
   readonly topic?: string | undefined
-  /**
-   * The priority of the message, for queues of the type `priority`. Higher values are delivered
-   * first.
-   */
+  /** Messages with a higher priority are delivered first. The default is 0. */
   readonly priority?: number | undefined
   /** How long the message waits before it can be delivered. */
   readonly delaySeconds?: number | undefined

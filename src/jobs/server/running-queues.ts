@@ -116,7 +116,7 @@ export class RunningQueues implements System<QueueApi, QueueSystemSnapshot>, Dec
 
   async start(): Promise<void> {
     const joined = this.#joined as JoinedQueues
-    await joined.absent.restore()
+    await Promise.all([joined.absent.restore(), joined.ownNames.restore()])
     const storage = this.host.storage()
     if (storage?.passive) await this.#served?.startPassive(storage as PostgresQueueStorage)
     else this.#served?.start()

@@ -57,6 +57,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
     queue_list: ['queue_counts'],
     // The list of limits has the ids of runs.
     queue_job_list: ['queue_limit_list', 'queue_run_list'],
+    queue_purge: ['queue_purge_preview'],
     queue_resume: ['queue_limit_resume'],
     queue_send: ['queue_prepare_send', 'queue_send_many'],
     queue_receive: [

@@ -113,7 +113,10 @@ export const QUEUE_OPERATIONS = {
     summary: 'Create a queue for the whole cluster, or update the given options if it exists.',
     input: {
       queue_name,
-      config: nullable<Partial<QueueConfig>>('dict', 'options; those left out stay as they are'),
+      config: nullable<Partial<QueueConfig>>(
+        'dict',
+        'options; those left out stay as they are, except a declared message_ttl_seconds',
+      ),
       target_cluster,
       local_only,
       candidate: nullable<string>(
@@ -202,11 +205,17 @@ export const QUEUE_OPERATIONS = {
     undoneBy: 'pause',
   },
   queue_purge: {
-    summary: 'Remove all waiting messages. Messages in flight and dead letters stay.',
+    summary:
+      'Remove all waiting messages, jobs, runs and events. Those in flight and dead letters stay.',
     input: wholeQueue,
     output: output<AtNode & { readonly purged: number }>(),
     permission: 'operate',
     done: 'emptied',
+  },
+  queue_purge_preview: {
+    summary: 'Say what a purge would remove.',
+    input: wholeQueue,
+    output: output<{ readonly summary: string }>(),
   },
   queue_redrive: {
     summary: 'Put dead letters back into their queue.',

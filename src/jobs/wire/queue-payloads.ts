@@ -152,3 +152,15 @@ export const votePayloads = payloadCodec({
   queue_consensus_request: queueConsensusRequest,
   queue_consensus_vote: queueConsensusVote,
 })
+
+const queueReceipt = t.record({
+  kind: t.literal('queue_receipt'),
+  /** The key of the publication. */
+  publication: t.text(),
+  queues: t.list(
+    t.record({ queue_name: t.text(), error_message: t.textOrNull, error_code: t.textOrNull }),
+  ),
+})
+
+/** The payload with which a node reports whether its routed queues have accepted a publication. */
+export const receiptPayloads = payloadCodec({ queue_receipt: queueReceipt })

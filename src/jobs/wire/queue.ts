@@ -11,6 +11,7 @@ export type QueueType = (typeof QUEUE_TYPES)[number]
 
 /** The options of one queue. Durations are in seconds. */
 export interface QueueConfig {
+  /** A label that Python nodes also use. Every type honours priorities and delays. */
   readonly queue_type: QueueType
   /** The maximum number of waiting messages. Further sends are refused. */
   readonly max_size: number
@@ -20,6 +21,11 @@ export interface QueueConfig {
   readonly default_acknowledgment_timeout_seconds: number
   /** The age at which a waiting message is dropped, or null to keep messages indefinitely. */
   readonly message_ttl_seconds: number | null
+  /**
+   * The `message_ttl_seconds` of the latest declaration, or 0 if it had none. The queue sets this
+   * while an operator's value is in force.
+   */
+  readonly declared_ttl_seconds?: number | null | undefined
   /** If false, a message that would become a dead letter is counted and dropped instead. */
   readonly enable_dead_letter_queue: boolean
   /**

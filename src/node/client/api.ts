@@ -120,8 +120,8 @@ export interface Client<F = Functions> extends Presence, UntypedWorkflowMethods 
    */
   requestFull(cmds: readonly CommandInit[], options?: RequestOptions): Promise<Response>
   /**
-   * Publishes a message on a topic. Resolves when the node has accepted the message, and rejects
-   * with `OperationRefusedError` if the node refuses it.
+   * Publishes a message on a topic. Resolves when the node and every queue that the topic is routed
+   * to have accepted the message, and rejects with `OperationRefusedError` if one refuses it.
    */
   publish(topic: string, payload: unknown, headers?: MessageHeaders): Promise<void>
   /**

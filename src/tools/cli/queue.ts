@@ -313,11 +313,13 @@ function declareChanges(queue: Command): void {
     .action(async (name: string, flags: ClusterFlags & { readonly yes?: boolean }) => {
       if (flags.yes !== true && !process.stdin.isTTY)
         throw new UsageError('Purging removes messages for good; confirm it with --yes.')
-      if (
-        flags.yes !== true &&
-        !(await confirmed(`Remove all waiting messages from queue ${name}?`))
-      )
-        throw new CommandFailure('Nothing was removed.')
+      if (flags.yes !== true)
+        await withClient(flags, async (client) => {
+          const kwargs = { queue_name: name, ...clusterOf(flags) }
+          const { summary } = JSON.parse(await ask(client, 'queue_purge_preview', kwargs))
+          if (!(await confirmed(`${summary}. Continue?`)))
+            throw new CommandFailure('Nothing was removed.')
+        })
       await change(name, 'queue_purge', flags)
     })
 }

@@ -71,16 +71,20 @@ describe.each(CASES)('with a low limit on node $strict, and dials to the $dialed
   // The sender's own limit does not restrict what it writes as a listener.
   if (strict === 0) return
 
-  it('a large publication is left out, and the next one arrives', async () => {
+  it('a large publication fails or is reported, and the next one arrives', async () => {
     const fabric = await lineWith(strict, dialed)
     const received: unknown[] = []
     fabric.node(2).subscribe(['news'], (message) => void received.push(message))
     await fabric.advance(5_000)
-    for (const payload of [LARGE, 'small']) fabric.node(0).publish('news', payload)
+    // The publisher knows only the limit of its own link.
+    const publishLarge = () => fabric.node(0).publish('news', LARGE)
+    if (strict === 1) expect(publishLarge).toThrow(`peer_message_bytes_max on ${fabric.url(1)}`)
+    else publishLarge()
+    fabric.node(0).publish('news', 'small')
     await fabric.advance(5_000)
     expect(received).toHaveLength(1)
     expect(lostLinks(fabric)).toEqual([])
-    expect(refusals(fabric)).toEqual([['delivery', 'news', fabric.url(strict)]])
+    expect(refusals(fabric)).toEqual(strict === 1 ? [] : [['delivery', 'news', fabric.url(strict)]])
   })
 
   it('a large send to a queue fails at once, and names that node', async () => {

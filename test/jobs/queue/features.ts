@@ -59,6 +59,52 @@ export function queueFeatures(nodes: () => readonly [Node, Node]): void {
     expect(payloads(await waiting)).toEqual([1])
   })
 
+  it('the highest priority goes first with the default options, also after a redrive', async () => {
+    const name = await create()
+    await here('queue_send', name, { payload: 'failed', options: { priority: 9 } })
+    const [{ message_id }] = await there<[Received[0]]>('queue_receive', name)
+    await there('queue_nack', name, { message_id, requeue: false })
+    await send(name, 'plain')
+    await here('queue_job_submit', name, { payload: 'job', options: { priority: 5 } })
+    await expect.poll(() => there('queue_redrive', name)).toMatchObject({ redriven: 1 })
+    const received = await there<Received>('queue_receive', name, { max_messages: 3 })
+    expect(payloads(received)).toEqual(['failed', 'job', 'plain'])
+  })
+
+  it('expiry ends when a declaration omits it, unless an operator has set it', async () => {
+    const name = `queue-${++queues}`
+    await here('queue_declare', name, { config: { max_retries: 5, message_ttl_seconds: 600 } })
+    expect(await there('queue_declare', name)).toMatchObject({ status: 'unchanged' })
+    expect(await there('queue_declare', name, { config: { max_retries: 5 } })).toMatchObject({
+      changes: { message_ttl_seconds: { from: 600, to: null } },
+    })
+    await here('queue_update', name, { config: { message_ttl_seconds: 60 } })
+    expect(await there('queue_declare', name, { config: { max_retries: 5 } })).toMatchObject({
+      status: 'unchanged',
+    })
+  })
+
+  it('the preview of a purge counts the blocked jobs that another node has just added', async () => {
+    const name = await create()
+    const { job_id } = await here<{ job_id: string }>('queue_job_submit', name, { payload: 1 })
+    await here('queue_job_submit', name, { payload: 2, after: [{ queue_name: name, job_id }] })
+    expect(await there('queue_purge_preview', name)).toMatchObject({
+      summary: `1 message and 1 blocked job of ${name} are deleted`,
+    })
+    expect(await there('queue_purge', name)).toMatchObject({ purged: 2 })
+  })
+
+  it('a publication is confirmed once its routed queue has it, and refused if that is full', async () => {
+    const name = await create({ max_size: 1 })
+    await there('queue_route_topic', name, { topic_pattern: `${name}.#` })
+    await nodes()[0].publishAndWait(`${name}.new`, 1)
+    expect(payloads(await there('queue_peek', name))).toEqual([1])
+    for (const node of nodes()) await node.anywhere.queues.info(name)
+    await expect(nodes()[0].publishAndWait(`${name}.new`, 2)).rejects.toMatchObject({
+      errorCode: 'queue_full',
+    })
+  })
+
   it('what waits can be looked at, and removed; what consumers have stays', async () => {
     const name = await create({ queue_type: 'priority' })
     await send(name, 'taken')

@@ -70,7 +70,7 @@ it('gives its runs their headers and priority', async () => {
   const order: string[] = []
   const { fabric, node, schedule } = await startSync(
     (run) => run.step('note', () => order.push(run.scheduledFor ? 'scheduled' : 'started')),
-    { queue: { queueType: 'priority' }, concurrency: 1 },
+    { concurrency: 1 },
   )
   const { queues } = node.anywhere
   await fabric.settle(queues.pause('workflow.sync'))
@@ -89,17 +89,4 @@ it.each(['id', 'transaction', 'payload'])('refuses the option %s', async (name) 
   await expect(schedule({ [name]: 'a' })).rejects.toThrow(
     `workflows.schedule has no option '${name}'`,
   )
-})
-
-it.each([
-  ['start', 'fifo', 1],
-  ['schedule', 'fifo', 1],
-  ['start', 'priority', 0],
-] as const)('a priority in %s on a %s queue causes %i warnings', async (way, queueType, count) => {
-  const { fabric, logged, node, schedule } = await startSync(() => {}, { queue: { queueType } })
-  for (const priority of [1, 2])
-    if (way === 'schedule') await schedule({ priority })
-    else await fabric.settle(node.workflows.start('sync', null, { priority }))
-  await fabric.advance(1_000)
-  expect(logged(/ignores the priority/)).toHaveLength(count)
 })

@@ -16,7 +16,7 @@ import {
   type ReplicaRating,
 } from '../../base/index.ts'
 import type { ExplainedReason } from '../../telemetry/index.ts'
-import type { FunctionEntry, PassedNode } from '../../wire/index.ts'
+import type { Command, FunctionEntry, PassedNode } from '../../wire/index.ts'
 import type { Caller } from '../call.ts'
 import { mismatches } from '../functions/mismatches.ts'
 import {
@@ -77,6 +77,8 @@ export interface FunctionRules {
    * Returns whether this node prefers other nodes for a function, as long as any of them has it.
    */
   isLeft(name: string): boolean
+  /** Returns whether a command concerns data of this cluster, which no other may stand in for. */
+  staysInCluster?(command: Command): boolean
 }
 
 /** Creates the handles for calling functions on other nodes. */
@@ -149,7 +151,9 @@ export class Placements implements RemoteFunctions {
       return LOCAL
     const calls = this.#calls as RemoteCallers
     if (entry === undefined) {
-      const beyond = calls.beyond?.(selector, () => this.#notFound(selector, caller))
+      const beyond = this.#staysInCluster(selector)
+        ? undefined
+        : calls.beyond?.(selector, () => this.#notFound(selector, caller))
       return beyond === undefined
         ? { kind: 'none', explanation: this.#notFound(selector, caller) }
         : { kind: 'remote', fn: beyond }
@@ -232,9 +236,20 @@ export class Placements implements RemoteFunctions {
         text: `is in cluster '${cluster_id}', to which nothing is sent`,
       })
     }
+    if (cluster_id !== place.clusterId && this.#staysInCluster(selector)) {
+      faults.push({
+        code: 'policy',
+        text: `is in cluster '${cluster_id}', and the call concerns data of cluster '${place.clusterId}'`,
+      })
+    }
     const problem = node_id === place.nodeId ? undefined : nodes.problemOf(node_id)
     if (problem !== undefined) faults.push(problem)
     return faults
+  }
+
+  #staysInCluster({ command, targetCluster }: Selector): boolean {
+    if (command === undefined || targetCluster !== null) return false
+    return this.#parts.rules.staysInCluster?.(command) === true
   }
 
   #loadOf(nodeId: string): number {

@@ -12,6 +12,8 @@ export interface Selector {
   readonly constraintText: string | null
   readonly resources: readonly string[]
   readonly targetCluster: string | null
+  /** The command itself, whose arguments can tie it to this cluster. */
+  readonly command?: Command
 }
 
 /** @throws {ConstraintError} If the version constraint is malformed. */
@@ -23,6 +25,7 @@ export function selectorOf(cmd: Command): Selector {
     constraintText: cmd.version_constraint,
     resources: cmd.locs,
     targetCluster: cmd.target_cluster,
+    command: cmd,
   }
 }
 

@@ -13,12 +13,14 @@ import {
 import { REPEAT_WINDOW_MS } from '../front/idempotent-sends.ts'
 import { letterNotes } from '../front/message-operations.ts'
 import type { Queue } from '../front/queue.ts'
+import { withOperatorExpiry } from '../registry/declared-expiry.ts'
 import {
   changesBetween,
   changesText,
   isUnchanged,
   updatedConfig,
 } from '../registry/option-changes.ts'
+import { nounOf, purgePreview, removedWork } from '../service/removed-work.ts'
 import type { QueueApi } from '../serving/queue-api.ts'
 import { markOf, moveDeadLetters, moveWaiting } from './move-messages.ts'
 
@@ -168,8 +170,8 @@ export const queueActions = [
         : `${name} changes ${changesText(changes)}`
     },
     async run(queues, { input, name }) {
-      const changes = await queues.registry.update(queueOf(queues, name).name, () =>
-        optionIn(input),
+      const changes = await queues.registry.update(queueOf(queues, name).name, (now) =>
+        withOperatorExpiry(optionIn(input), now),
       )
       const change = changes?.[input.option as keyof QueueConfig]
       if (changes === undefined || change === undefined)
@@ -271,11 +273,11 @@ export const queueActions = [
     confirm: true,
     input: { message_ids: ids('the messages') },
     preview: (queues, { input, name }) =>
-      `At most ${messages(input.message_ids.length)} of ${queueOf(queues, name).name} ${input.message_ids.length === 1 ? 'is' : 'are'} deleted. An id is skipped unless its message is waiting by then`,
+      `At most ${counted(input.message_ids.length, nounOf(name))} of ${queueOf(queues, name).name} ${input.message_ids.length === 1 ? 'is' : 'are'} deleted. An id is skipped unless its message is waiting by then`,
     async run(queues, { input, name }) {
       const removed = await queueOf(queues, name).operations.removeWaiting(input.message_ids)
       return {
-        summary: `${messages(removed)} of ${name} ${removed === 1 ? 'was' : 'were'} deleted`,
+        summary: `${counted(removed, nounOf(name))} of ${name} ${removed === 1 ? 'was' : 'were'} deleted`,
         details: { messages: removed },
       }
     },
@@ -284,16 +286,18 @@ export const queueActions = [
     ...sameAs('queue_purge'),
     title: 'Purge',
     description:
-      'Delete all waiting messages of a queue. In-flight messages and dead letters are kept',
+      'Delete all that waits in a queue: messages, jobs, open runs and pending events. In-flight messages and dead letters are kept',
     confirm: true,
-    preview(queues, { name }) {
-      const waiting = waitingIn(queueOf(queues, name))
-      return `${messages(waiting)} of ${name} ${waiting === 1 ? 'is' : 'are'} deleted`
-    },
+    preview: (queues, { name }) => purgePreview(queueOf(queues, name)),
     async run(queues, { at, isResumed, name }) {
-      const purged = await queueOf(queues, name).purge(isResumed ? at : undefined)
+      const queue = queueOf(queues, name)
+      // A purge returns the number of its records, which is not that of the runs or events in them.
+      const isPlain = nounOf(name) === 'message'
+      const work = isPlain ? undefined : await removedWork(queue, { withInFlight: false })
+      const purged = await queue.purge(isResumed ? at : undefined)
+      const { isOne, text } = work ?? { text: messages(purged), isOne: purged === 1 }
       return {
-        summary: `${messages(purged)} of ${name} ${purged === 1 ? 'was' : 'were'} deleted`,
+        summary: `${text} of ${name} ${isOne ? 'was' : 'were'} deleted`,
         details: { messages: purged },
       }
     },
@@ -301,28 +305,32 @@ export const queueActions = [
   action({
     ...sameAs('queue_delete'),
     title: 'Delete queue',
-    description: 'Delete a queue with all its messages, dead letters and schedules',
+    description: 'Delete a queue with all its messages, jobs, runs, dead letters and schedules',
     confirm: true,
-    preview(queues, { name }) {
-      const { current_in_flight_count: inFlight, dead_letters: dead } = queueOf(
-        queues,
-        name,
-      ).statistics()
-      const waiting = waitingIn(queueOf(queues, name))
-      return `${name} is deleted with ${messages(waiting + inFlight)} and ${counted(dead, 'dead letter')}`
-    },
+    preview: async (queues, { name }) =>
+      `${name} is deleted with ${await contentsOf(queueOf(queues, name))}`,
     async run(queues, { isResumed, name }) {
       const isThere = queues.get(name) !== undefined
       if (!isThere && isResumed) return {}
-      const { dead_letters: dead, current_queue_size: waiting } = queueOf(queues, name).statistics()
+      const queue = queueOf(queues, name)
+      const contents = await contentsOf(queue)
+      const { dead_letters: dead, current_queue_size: waiting } = queue.statistics()
       await queues.registry.remove(name)
       return {
-        summary: `queue ${name} was deleted with ${messages(waiting)} and ${counted(dead, 'dead letter')}`,
+        summary: `queue ${name} was deleted with ${contents}`,
         details: { messages: waiting, dead_letters: dead },
       }
     },
   }),
 ]
+
+/** Names all that the deletion of a queue removes. */
+async function contentsOf(queue: Queue): Promise<string> {
+  const { text } = await removedWork(queue, { withInFlight: true })
+  const dead = counted(queue.statistics().dead_letters, 'dead letter')
+  const { outcomes_kept: ended } = queue.jobs.summary()
+  return ended === 0 ? `${text} and ${dead}` : `${text}, ${dead} and ${counted(ended, 'ended job')}`
+}
 
 /** A value that is not JSON, such as `priority`, is taken as text. */
 function optionIn({ option, value }: { option: string; value: string }): Partial<QueueConfig> {

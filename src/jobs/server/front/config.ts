@@ -130,6 +130,7 @@ const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   default_visibility_timeout_seconds: positiveSeconds,
   default_acknowledgment_timeout_seconds: positiveSeconds,
   message_ttl_seconds: orNull(positiveSeconds),
+  declared_ttl_seconds: orNull(seconds),
   enable_dead_letter_queue: flag,
   dead_letter_max_receives: orNull(countFrom(1)),
   dead_letters_max: orNull(countFrom(1)),

@@ -107,7 +107,7 @@ describe('messages that come back', () => {
           })
           const waiting: Sent[] = []
           const taken: Sent[] = []
-          const rank = ({ priority }: Sent) => (queue_type === 'priority' ? -priority : 0)
+          const rank = ({ priority }: Sent) => -priority
           const back = (sent: Sent) => {
             sent.returned = true
             waiting.push(sent)

@@ -142,13 +142,6 @@ export class QueueState {
     this.setConfig(this.#config)
   }
 
-  /** Returns the rank of a message. Higher ranks are delivered first. */
-  rankOf({ options }: QueueMessage): number {
-    // The queue of events has priorities even if it was stored with another type.
-    const hasPriorities = this.config.queue_type === 'priority' || this.name === EVENTS_QUEUE
-    return hasPriorities ? options.priority : 0
-  }
-
   /** Returns undefined unless the message is in the queue of events, and has a flow. */
   flowOf({ options }: QueueMessage): string | undefined {
     return this.name === EVENTS_QUEUE ? options.headers[EVENT_FLOW_HEADER] : undefined

@@ -3,17 +3,19 @@
 import type { QueueOutput } from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
 import type { Queue } from '../front/queue.ts'
+import { withOperatorExpiry } from '../registry/declared-expiry.ts'
 import { isUnchanged } from '../registry/option-changes.ts'
 import { QueueNotFoundError } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { Operation } from '../service/operation.ts'
 import { operationAtQueue } from '../service/operation.ts'
+import { purgePreview } from '../service/removed-work.ts'
 import type { FabricAccess } from '../serving/fabric-access.ts'
 
 export function controlFunctions(access: FabricAccess, queues: QueueRegistry): Operation[] {
   return [
     operationAtQueue(access, 'queue_update', async ({ name }, { config }) => {
-      const changes = await queues.update(name, () => config)
+      const changes = await queues.update(name, (now) => withOperatorExpiry(config, now))
       if (changes === undefined) throw new QueueNotFoundError(`Queue ${name} has been deleted`)
       const status = isUnchanged(changes) ? ('unchanged' as const) : ('updated' as const)
       return access.onceKnown({ status, changes, ...access.here() })
@@ -26,6 +28,9 @@ export function controlFunctions(access: FabricAccess, queues: QueueRegistry): O
     ),
     operationAtQueue(access, 'queue_pause', (queue) => setPaused(access, queue, true)),
     operationAtQueue(access, 'queue_resume', (queue) => setPaused(access, queue, false)),
+    operationAtQueue(access, 'queue_purge_preview', async (queue) => ({
+      summary: await purgePreview(queue),
+    })),
     operationAtQueue(access, 'queue_purge', async (queue) => ({
       purged: await queue.purge(),
       ...access.here(),

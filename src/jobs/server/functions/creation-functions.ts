@@ -12,6 +12,7 @@ import {
 } from '../../../core/wire/index.ts'
 import type { QueueConfig, QueueCreated } from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
+import { withOperatorExpiry } from '../registry/declared-expiry.ts'
 import { mergeOnRequest, ownerAmong, targetOf } from '../remote/merging/ownership.ts'
 import type { Operation } from '../service/operation.ts'
 import { operation, operationAtQueue } from '../service/operation.ts'
@@ -50,7 +51,7 @@ export class QueueCreation {
     const merging = access.joined?.merging
     const isAside = merging?.aside.has(queue) === true
     if (isForced && isAside && !isApart) return this.#forceExisting(queue)
-    const answer = await this.#create(queue, config, isApart)
+    const answer = await this.#create(queue, withOperatorExpiry(config ?? {}), isApart)
     if (isForced && !isAside) await merging?.force(queue)
     return this.#afterMerging(queue, await access.onceKnown(answer))
   }
@@ -185,7 +186,7 @@ export class QueueCreation {
 
   async #create(
     queue: string,
-    config: Partial<QueueConfig> | null,
+    config: Partial<QueueConfig>,
     isApart: boolean,
   ): Promise<QueueCreated> {
     const obstacle = this.#access.joined?.merging?.makeWayFor(queue, { isApart })
@@ -195,7 +196,7 @@ export class QueueCreation {
     const claiming = isApart || !isNew ? undefined : this.#deps.claims?.claim(queue)
     claiming?.catch(() => {})
     try {
-      const created = await this.#deps.queues.create(queue, config ?? {})
+      const created = await this.#deps.queues.create(queue, config)
       await claiming
       const here = this.#access.here()
       if (created) return { created, ...here, error_message: null }

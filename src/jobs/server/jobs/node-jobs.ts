@@ -43,7 +43,6 @@ import { DeadlockFinder, waitsOf } from './deadlocks.ts'
 import { pruneDescendants } from './descendant-pruning.ts'
 import type { DependencySource } from './failed-parents.ts'
 import { type ForkOrder, forkRun } from './fork-run.ts'
-import { IgnoredPriorities } from './ignored-priority.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { createOwnFinder, type JobAddress, type JobFinder } from './job-finder.ts'
 import { JobHolds, type Waiter } from './job-holds.ts'
@@ -113,7 +112,6 @@ export class NodeJobs {
   readonly #reports: JobReports
   readonly search: JobFinder
   readonly outputs: NodeOutputs
-  readonly priorities: IgnoredPriorities
   readonly failingHooks: FailingHooks
   readonly #holds: JobHolds
   readonly #dependencies: JobDependencies
@@ -149,7 +147,6 @@ export class NodeJobs {
     this.#access = access
     this.#reports = new JobReports(env.timers, queues, access)
     this.search = createFinder?.(this.#reports) ?? createOwnFinder(access, this.#reports)
-    this.priorities = new IgnoredPriorities(env.log)
     this.failingHooks = new FailingHooks(env.clock)
     this.outputs = new NodeOutputs(env, access)
     this.#holds = new JobHolds(env, {
@@ -232,7 +229,6 @@ export class NodeJobs {
   async submit(queue: Queue, call: Call, given: Submission): Promise<SubmitAnswer> {
     const options = withTagsHeader(queue.name, given.options)
     const job = options === given.options ? given : { ...given, options }
-    this.priorities.check(queue, job.options)
     if (job.id === null) return this.#submit(queue, call, job)
     // Two submissions of one id may both find it unknown. The queue takes the first.
     const key = `${queue.name}\n${job.id}`

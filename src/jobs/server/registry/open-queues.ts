@@ -27,7 +27,7 @@ export interface QueuesDeps {
 
 export interface QueuesObserver {
   created(queue: Queue): void
-  /** Called when a queue's options have changed. */
+  /** Called when a queue's options or topic routes have changed. */
   readonly updated?: ((queue: Queue) => void) | undefined
   /** Called when a queue has been deleted, or has begun to move its last messages elsewhere. */
   removed(queue: Queue): void
@@ -59,6 +59,8 @@ export class OpenQueues {
       sharing,
       send: (name, message) => this.send(name, message),
       loadOf: (name) => this.#loadOf(name),
+      isRepeated: (name, key) => this.#queues.get(name)?.isRepeated(key) === true,
+      changed: (name) => this.#noteUpdate(this.#queues.get(name)),
     })
   }
 
@@ -137,7 +139,11 @@ export class OpenQueues {
     if (isUnchanged(changes)) return
     queue.reconfigure(config)
     this.#log.info(`queue updated name=${queue.name}: ${changesText(changes)}`)
-    for (const observer of this.#observers) observer.updated?.(queue)
+    this.#noteUpdate(queue)
+  }
+
+  #noteUpdate(queue: Queue | undefined): void {
+    if (queue !== undefined) for (const observer of this.#observers) observer.updated?.(queue)
   }
 
   /**
@@ -145,8 +151,8 @@ export class OpenQueues {
    * @param dispose Runs before the observers are notified.
    */
   remove(queue: Queue, dispose: () => void): void {
-    this.routes.removeAll(queue.name)
     this.#queues.delete(queue.name)
+    this.routes.removeAll(queue.name)
     dispose()
     for (const observer of this.#observers) observer.removed(queue)
   }

@@ -1,6 +1,7 @@
 /** Works out what a declaration or an update changes in the options of a queue. */
 import type { QueueConfig, QueueOptionChanges } from '../../wire/index.ts'
 import { queueConfig } from '../front/config.ts'
+import { shownChanges, withDeclaredExpiry } from './declared-expiry.ts'
 
 /**
  * The pause before the first retry in a declared queue. It doubles with each retry, so the three
@@ -16,7 +17,8 @@ export function withDeclaredDefaults(
   declared: Partial<QueueConfig>,
   current?: QueueConfig,
 ): Partial<QueueConfig> {
-  const given = current?.triggers ? { ...declared, triggers: undefined } : declared
+  const named = withDeclaredExpiry(declared, current)
+  const given = current?.triggers ? { ...named, triggers: undefined } : named
   if (given.retry_backoff_seconds != null || (current?.retry_backoff_seconds ?? 0) > 0) return given
   return { ...given, retry_backoff_seconds: DECLARED_BACKOFF_SECONDS }
 }
@@ -59,7 +61,7 @@ export function isUnchanged(changes: QueueOptionChanges): boolean {
 
 /** Returns a text such as `max_size from 100 to 5000, max_retries from 3 to 8`. */
 export function changesText(changes: QueueOptionChanges): string {
-  return Object.entries(changes)
+  return Object.entries(shownChanges(changes))
     .map(([option, { from, to }]) => `${option} from ${from} to ${to}`)
     .join(', ')
 }

@@ -19,6 +19,7 @@ import type { SeenSchedule } from '../front/erasure-store.ts'
 import type { MaybePromise, OutgoingMessage } from '../front/intake.ts'
 import type { OutcomeSettings } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
+import { shownChanges } from './declared-expiry.ts'
 import type { OpenQueues, QueuesObserver } from './open-queues.ts'
 import type {
   FoundSchedule,
@@ -28,6 +29,7 @@ import type {
   RouteInit,
 } from './queue-catalog.ts'
 import type { ScheduleInit } from './schedules.ts'
+import type { TopicRoutes } from './topic-routes.ts'
 
 /** Each change resolves once it is stored, and rejects with `StorageError` if that fails. */
 export class QueueRegistry {
@@ -53,6 +55,10 @@ export class QueueRegistry {
 
   get isClosed(): boolean {
     return this.#open.isClosed
+  }
+
+  get routes(): Pick<TopicRoutes, 'enqueue' | 'of' | 'outcomesOf'> {
+    return this.#open.routes
   }
 
   // --- find and send ---
@@ -145,7 +151,10 @@ export class QueueRegistry {
    *   at the same moment.
    */
   async update(name: string, given: OptionsToSet): Promise<QueueOptionChanges | undefined> {
-    return this.#catalog.update(name, (now) => this.#open.withEncryptionDefault(given(now), now))
+    const changes = await this.#catalog.update(name, (now) =>
+      this.#open.withEncryptionDefault(given(now), now),
+    )
+    return changes && shownChanges(changes)
   }
 
   /** Applies the default of encryption-default.ts. Returns undefined if that changes nothing. */

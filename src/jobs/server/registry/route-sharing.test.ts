@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import type { RouteShare, RouteStrategy } from '../../wire/index.ts'
-import { type QueueLoad, RouteSharing } from './route-sharing.ts'
+import { RouteSharing, type SharingQueues } from './route-sharing.ts'
 
-type Member = Partial<RouteShare> & Partial<QueueLoad>
+type Member = Partial<RouteShare> & Partial<ReturnType<SharingQueues['loadOf']>>
 
 /** Which queue each of `count` publications goes to. */
 function chosen(
@@ -12,11 +12,10 @@ function chosen(
   count: number,
 ): string {
   const { random } = createVirtualEnv({ seed: 1 })
-  const sharing = new RouteSharing(random, (queue) => ({
-    waiting: 0,
-    isFull: false,
-    ...members[queue],
-  }))
+  const sharing = new RouteSharing(random, {
+    loadOf: (queue) => ({ waiting: 0, isFull: false, ...members[queue] }),
+    isRepeated: () => false,
+  })
   const shares = Object.entries(members).map(([queue, { priority = 0, weight = 1 }]) => ({
     queue,
     share: { strategy, priority, weight },
@@ -59,4 +58,14 @@ describe('queues that share a topic', () => {
     expect(drawn.replaceAll('a', '').length).toBeGreaterThan(50)
     expect(drawn.replaceAll('a', '').length).toBeLessThan(200)
   })
+})
+
+it('gives a repeated publication to the queue that has it', () => {
+  const sharing = new RouteSharing(createVirtualEnv({ seed: 1 }).random, {
+    loadOf: () => ({ waiting: 0, isFull: false }),
+    isRepeated: (queue) => queue === 'b',
+  })
+  const share = { strategy: 'round_robin', priority: 0, weight: 1 } as const
+  for (const queue of ['a', 'b']) sharing.add('#', queue, share)
+  expect(['a', 'b'].map((queue) => sharing.isChosen('#', queue, share, 'm'))).toEqual([false, true])
 })

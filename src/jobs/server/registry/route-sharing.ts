@@ -14,10 +14,11 @@ export class QueueRouteError extends MpregError {
   readonly code = 'invalid_queue_route'
 }
 
-/** How full a queue is. */
-export interface QueueLoad {
-  readonly waiting: number
-  readonly isFull: boolean
+/** What a strategy knows about the queues. */
+export interface SharingQueues {
+  loadOf(queue: string): { readonly waiting: number; readonly isFull: boolean }
+  /** Whether a queue has recently accepted a message with this key. */
+  isRepeated(queue: string, repeatKey: string): boolean
 }
 
 interface Member {
@@ -30,7 +31,7 @@ interface Member {
 interface Group {
   /** The members, sorted by queue name. */
   members: readonly Member[]
-  messageId: string | undefined
+  repeatKey: string | undefined
   chosen: string | undefined
 }
 
@@ -58,7 +59,7 @@ export function checkShare({ priority, strategy, weight }: RouteShare): void {
 
 export class RouteSharing {
   readonly #random: Pick<Random, 'next'>
-  readonly #loadOf: (queue: string) => QueueLoad
+  readonly #queues: SharingQueues
   /**
    * Makes one choice for all nodes that serve the queues. It is undefined if the queues are local.
    */
@@ -68,25 +69,25 @@ export class RouteSharing {
 
   constructor(
     random: Pick<Random, 'next'>,
-    loadOf: (queue: string) => QueueLoad,
+    queues: SharingQueues,
     chooseTogether?: PostgresQueueStore['choose'],
   ) {
     this.#random = random
-    this.#loadOf = loadOf
+    this.#queues = queues
     this.#chooseTogether = chooseTogether
   }
 
   add(pattern: string, queue: string, share: RouteShare): void {
     const members = [...this.#others(pattern, queue, share), { queue, share, credit: 0 }]
     members.sort((a, b) => (a.queue < b.queue ? -1 : 1))
-    this.#groups.set(keyOf(pattern, share), { members, messageId: undefined, chosen: undefined })
+    this.#groups.set(keyOf(pattern, share), { members, repeatKey: undefined, chosen: undefined })
   }
 
   remove(pattern: string, queue: string, share: RouteShare): void {
     const key = keyOf(pattern, share)
     const members = this.#others(pattern, queue, share)
     if (members.length === 0) this.#groups.delete(key)
-    else this.#groups.set(key, { members, messageId: undefined, chosen: undefined })
+    else this.#groups.set(key, { members, repeatKey: undefined, chosen: undefined })
   }
 
   #others(pattern: string, queue: string, share: RouteShare): Member[] {
@@ -99,20 +100,22 @@ export class RouteSharing {
     pattern: string,
     queue: string,
     share: RouteShare,
-    messageId: string,
+    repeatKey: string,
   ): boolean | Promise<boolean> {
     const key = keyOf(pattern, share)
     const group = this.#groups.get(key)
     if (group === undefined) return false
     if (this.#chooseTogether !== undefined) {
-      const chosen = this.#chooseTogether(key, messageId, (state) =>
+      const chosen = this.#chooseTogether(key, repeatKey, (state) =>
         this.#chooseAfter(group.members, share.strategy, state),
       )
       return chosen.then((name) => name === queue)
     }
-    if (group.messageId !== messageId) {
-      group.messageId = messageId
-      group.chosen = this.#choose(group.members, share.strategy)
+    if (group.repeatKey !== repeatKey) {
+      group.repeatKey = repeatKey
+      // A repeated publication goes to the queue that has it, which does not add it again.
+      const holder = group.members.find((one) => this.#queues.isRepeated(one.queue, repeatKey))
+      group.chosen = holder?.queue ?? this.#choose(group.members, share.strategy)
     }
     return group.chosen === queue
   }
@@ -133,7 +136,7 @@ export class RouteSharing {
   }
 
   #choose(members: readonly Member[], strategy: RouteStrategy): string | undefined {
-    const loads = new Map(members.map(({ queue }) => [queue, this.#loadOf(queue)]))
+    const loads = new Map(members.map(({ queue }) => [queue, this.#queues.loadOf(queue)]))
     const withRoom = members.filter(({ queue }) => loads.get(queue)?.isFull === false)
     const able = withRoom.length > 0 ? withRoom : members
     if (strategy === 'random_selection') return this.#drawn(able)

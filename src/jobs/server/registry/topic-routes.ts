@@ -12,6 +12,7 @@ import {
   validatePattern,
 } from '../../../core/base/index.ts'
 import type { Exchange, Subscriber } from '../../../core/pubsub/index.ts'
+import { logOncePer } from '../../../core/telemetry/index.ts'
 import {
   errorLine,
   type Message,
@@ -27,11 +28,12 @@ import {
   type RouteShare,
   TAGS_HEADER,
 } from '../../wire/index.ts'
+import { andThen } from '../front/and-then.ts'
 import type { MaybePromise, OutgoingMessage } from '../front/intake.ts'
 import type { QueueObserver } from '../front/queue-state.ts'
 import { sendResult } from '../front/send-result.ts'
 import { publicationKey } from './publication-key.ts'
-import { checkShare, type QueueLoad, QueueRouteError, RouteSharing } from './route-sharing.ts'
+import { checkShare, QueueRouteError, RouteSharing, type SharingQueues } from './route-sharing.ts'
 
 /** Lets nodes that share queues enqueue each publication only once. */
 export interface PublicationSharing {
@@ -40,13 +42,14 @@ export interface PublicationSharing {
   readonly choose: PostgresQueueStore['choose']
 }
 
-export interface TopicRoutesDeps {
+export interface TopicRoutesDeps extends SharingQueues {
   readonly env: Env
   readonly exchange: Pick<Exchange, 'subscribe' | 'unsubscribe'>
   /** Sends to a queue of this node. */
   send(queue: string, message: OutgoingMessage): MaybePromise<QueueSendResult>
   readonly observer?: Pick<QueueObserver, 'routed'> | undefined
-  loadOf(queue: string): QueueLoad
+  /** Called when the patterns of a queue have changed. */
+  changed(queue: string): void
   /** Set only if several nodes serve the queues. */
   readonly sharing?: PublicationSharing | undefined
 }
@@ -60,6 +63,15 @@ export interface TopicRoute {
    */
   readonly share: RouteShare | undefined
 }
+
+/** What one queue has made of a publication. */
+export interface RouteOutcome {
+  readonly queue: string
+  /** It is undefined if a strategy has chosen another queue. It never rejects. */
+  readonly result: MaybePromise<QueueSendResult | undefined>
+}
+
+const WARNING_INTERVAL_MS = 10_000
 
 /** The routes to one queue. */
 interface Routed {
@@ -77,6 +89,8 @@ export class TopicRoutes {
   /** Maps subscription ids to queue names. */
   readonly #queueOf = new Map<string, string>()
   readonly #sharing: RouteSharing
+  readonly #outcomes = new WeakMap<Message, RouteOutcome[]>()
+  readonly #warnings: ReturnType<typeof logOncePer>
   /** The one subscriber of the topic exchange that represents all queues of the node. */
   readonly #subscriber: Subscriber = {
     label: 'topic routes of queues',
@@ -84,10 +98,11 @@ export class TopicRoutes {
   }
 
   constructor(deps: TopicRoutesDeps) {
-    const { env, loadOf, sharing } = deps
+    const { env, sharing } = deps
     this.#deps = deps
     this.#log = env.log.scope('queue.manager')
-    this.#sharing = new RouteSharing(env.random, loadOf, sharing?.choose)
+    this.#warnings = logOncePer({ clock: env.clock, intervalMs: WARNING_INTERVAL_MS })
+    this.#sharing = new RouteSharing(env.random, deps, sharing?.choose)
   }
 
   /**
@@ -118,6 +133,7 @@ export class TopicRoutes {
     if (isShared) this.#sharing.add(pattern, queue, share)
     this.#byQueue.set(queue, routed)
     this.#queueOf.set(subscriptionId, queue)
+    if (known === undefined) this.#deps.changed(queue)
     this.#log.info(`topic routed pattern=${pattern} queue=${queue} guarantee=${guarantee}`)
   }
 
@@ -129,7 +145,10 @@ export class TopicRoutes {
     routed.trie.remove(pattern, pattern)
     this.#unshare(queue, route)
     if (routed.routes.size === 0) this.removeAll(queue)
-    else this.#subscribe(queue, routed)
+    else {
+      this.#subscribe(queue, routed)
+      this.#deps.changed(queue)
+    }
     return true
   }
 
@@ -141,6 +160,7 @@ export class TopicRoutes {
     this.#deps.exchange.unsubscribe(this.#subscriber, routed.subscriptionId)
     this.#queueOf.delete(routed.subscriptionId)
     this.#byQueue.delete(queue)
+    this.#deps.changed(queue)
   }
 
   /** The routes to a queue. */
@@ -148,8 +168,22 @@ export class TopicRoutes {
     return [...(this.#byQueue.get(queue)?.routes.values() ?? [])]
   }
 
+  /** Returns undefined unless the exchange has delivered this publication to a route. */
+  outcomesOf(message: Message): readonly RouteOutcome[] | undefined {
+    return this.#byQueue.size === 0 ? undefined : this.#outcomes.get(message)
+  }
+
+  /** Offers a publication to the queues of its topic. One that has it already accepts it again. */
+  enqueue(message: Message): RouteOutcome[] {
+    return [...this.#byQueue]
+      .filter(([, { trie }]) => trie.match(message.topic).length > 0)
+      .map(([queue, routed]) => ({ queue, result: this.#offer(queue, routed, message) }))
+  }
+
+  /** The routes stay listed, because a stored queue has them again when its node is back. */
   close(): void {
-    for (const queue of [...this.#byQueue.keys()]) this.removeAll(queue)
+    for (const { subscriptionId } of this.#byQueue.values())
+      this.#deps.exchange.unsubscribe(this.#subscriber, subscriptionId)
   }
 
   /** Handles a publication on a topic that is routed to a queue. */
@@ -157,19 +191,31 @@ export class TopicRoutes {
     const queue = this.#queueOf.get(subscriptionId)
     const routed = queue === undefined ? undefined : this.#byQueue.get(queue)
     if (queue === undefined || routed === undefined) return
+    const result = this.#offer(queue, routed, message)
+    this.#outcomes.getOrInsert(message, []).push({ queue, result })
+  }
+
+  #offer(queue: string, routed: Routed, message: Message): RouteOutcome['result'] {
     const id = this.#deps.sharing?.publicationId(message)
-    const pattern = this.#patternFor(queue, routed, message.topic, id ?? message.messageId)
-    if (!isThenable(pattern)) {
-      this.#enqueue(queue, message, id, routed, pattern as string | undefined)
-      return
+    const key = id ?? publicationKey(message)
+    const failed = (error: unknown): QueueSendResult => {
+      const result = sendResult(this.#deps.env.clock, id ?? message.messageId, errorLine(error))
+      return this.#report(queue, message, result)
     }
-    ;(pattern as Promise<string | undefined>).then(
-      (chosen) => this.#enqueue(queue, message, id, routed, chosen),
-      (error: unknown) => {
-        const { clock } = this.#deps.env
-        this.#report(queue, message, sendResult(clock, id ?? message.messageId, errorLine(error)))
-      },
-    )
+    const send = (pattern: string | undefined): RouteOutcome['result'] => {
+      if (pattern === undefined) return undefined
+      const { headers, payload } = contentOf(message)
+      const guarantee = routed.routes.get(pattern)?.guarantee
+      const sent = { topic: message.topic, payload, guarantee, options: { headers } }
+      const result = this.#deps.send(queue, { ...sent, id, repeatKey: key })
+      return andThen(result, (stored) => this.#report(queue, message, stored))
+    }
+    try {
+      const result = andThen(this.#patternFor(queue, routed, message.topic, key), send)
+      return isThenable(result) ? Promise.resolve(result).catch(failed) : result
+    } catch (error) {
+      return failed(error)
+    }
   }
 
   /**
@@ -209,36 +255,20 @@ export class TopicRoutes {
     return undefined
   }
 
-  #enqueue(
-    queue: string,
-    message: Message,
-    id: string | undefined,
-    { routes }: Routed,
-    pattern: string | undefined,
-  ): void {
-    if (pattern === undefined) return
-    const { headers, payload } = contentOf(message)
-    const guarantee = routes.get(pattern)?.guarantee
-    const repeatKey = id ?? publicationKey(message)
-    const result = this.#deps.send(queue, {
-      topic: message.topic,
-      payload,
-      guarantee,
-      options: { headers },
-      id,
-      repeatKey,
-    })
-    if (isThenable(result))
-      void result.then((stored) => this.#report(queue, message, stored as QueueSendResult))
-    else this.#report(queue, message, result)
-  }
-
-  #report(queue: string, message: Message, result: QueueSendResult): void {
+  #report(queue: string, message: Message, result: QueueSendResult): QueueSendResult {
     this.#deps.observer?.routed(queue, message, result)
-    if (!result.success && this.#log.debugOn)
+    // A publisher that does not wait learns nothing. A queue logs its own lack of room.
+    if (result.error_code === 'storage_failed' || result.error_code === 'send_failed')
+      this.#warnings.log(queue, (more) =>
+        this.#log.warn(
+          `queue ${queue} could not store a publication of a routed topic: ${result.error_message}${more}`,
+        ),
+      )
+    else if (!result.success && this.#log.debugOn)
       this.#log.debug(
         `publication not enqueued queue=${queue} topic=${message.topic} id=${message.messageId} reason=${result.error_message}`,
       )
+    return result
   }
 
   #subscribe(queue: string, { routes, subscriptionId }: Routed): void {

@@ -49,6 +49,9 @@ function setUp(entries: QueueEntry[] = [], storage?: LocalCatalogDeps['storage']
   const federation = new QueueFederation({
     env,
     clusterId: 'home',
+    ownNames: {
+      has: (name) => entries.some((one) => one.queue_name === name && one.cluster_id === 'home'),
+    },
     queues: queues.registry,
     catalog: {
       queues: (name, cluster) =>

@@ -71,8 +71,8 @@ export interface RemoteSendInit {
   readonly topic?: string | undefined
   readonly guarantee?: QueueMessageGuarantee | undefined
   /**
-   * The cluster of the queue. The default is this cluster if it has the queue, and otherwise the
-   * best cluster that announces it.
+   * The cluster of the queue. The default is this cluster if it has or has had the queue, and
+   * otherwise the best cluster that announces it.
    */
   readonly targetCluster?: string | undefined
   /** With 0, the send does not wait for the queue's node to confirm that it has the message. */
@@ -201,19 +201,20 @@ export class QueueFederation {
       }
       return queues.send(name, { topic, payload, guarantee, options, id: messageId })
     }
-    const entry = this.directory.find(name, init.targetCluster)
+    const cluster = init.targetCluster ?? this.directory.homeOf(name)
+    const entry = this.directory.find(name, cluster)
     const problem =
-      this.#problemOf(name, init.targetCluster, entry, isVisible) ??
-      remoteKeyProblem(name, options, entry)
+      this.#problemOf(name, cluster, entry, isVisible) ?? remoteKeyProblem(name, options, entry)
     if (problem !== undefined) return sendResult(env.clock, id, problem)
     this.#lastActivity = env.clock.wall()
     return this.#sends.send(this.#requestFor(name, payload, id, guarantee, init, entry))
   }
 
   /** Whether this node has the queue, or would create it for the message. */
-  #isHere(name: string, { targetCluster }: RemoteSendInit): boolean {
+  #isHere(name: string, init: RemoteSendInit): boolean {
     const { queues } = this.#deps
     if (queues?.get(name) !== undefined) return true
+    const { targetCluster = this.directory.homeOf(name) } = init
     return (
       queues?.autoCreates === true &&
       this.directory.announced(name, targetCluster).length === 0 &&

@@ -7,6 +7,7 @@ import type { ExplainedReason, RefusalLedger } from '../../../core/telemetry/ind
 import { byClusterAndNode, compareCodePoints, type QueueEntry } from '../../../core/wire/index.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { claimOf, compareOwners, isStored, targetOf } from './merging/ownership.ts'
+import type { OwnQueueNames } from './own-queue-names.ts'
 import type { Pin } from './send-pins.ts'
 
 /** The catalog of the fabric, plus the queues that only hubs know. */
@@ -27,6 +28,7 @@ export interface QueueContext {
     'allowsCluster' | 'flushCalls' | 'nodeId' | 'nodeProblem' | 'refusalOf' | 'router' | 'siblings'
   > & { readonly links: Pick<PeerSender, 'has' | 'isConnected'> }
   readonly catalog: AnnouncedQueues
+  readonly ownNames: Pick<OwnQueueNames, 'has'>
   readonly refusals?: Pick<RefusalLedger, 'record'>
   /** Undefined while the node's queues are off. A declaration can turn them on at any time. */
   readonly queues: QueueRegistry | undefined
@@ -98,10 +100,20 @@ export class QueueDirectory {
   }
 
   /**
-   * Returns the best reachable node, other than this one, that has a queue. Nodes of this cluster
-   * come first, then healthy ones. Ties are broken by cluster id and node id.
+   * Returns the cluster to which a search for a queue is limited if the caller names none. That is
+   * this cluster if it has or has had the queue, and another one announces the same name.
    */
-  find(queue: string, cluster?: string): QueueEntry | undefined {
+  homeOf(queue: string): string | undefined {
+    const { catalog, clusterId, ownNames } = this.#context
+    const isAbroad = catalog.queues(queue).some(({ cluster_id }) => cluster_id !== clusterId)
+    return isAbroad && ownNames.has(queue) ? clusterId : undefined
+  }
+
+  /**
+   * Returns the best reachable node, other than this one, that has a queue. Healthy nodes come
+   * first. Ties are broken by cluster id and node id.
+   */
+  find(queue: string, cluster = this.homeOf(queue)): QueueEntry | undefined {
     let best: QueueEntry | undefined
     for (const entry of this.announced(queue, cluster))
       if (this.#delivers(entry) && (best === undefined || this.#compare(entry, best) < 0))
@@ -199,18 +211,20 @@ export class QueueDirectory {
 
   /** Ties are broken by cluster id and node id, so that every node prefers the same queue. */
   #compare(a: QueueEntry, b: QueueEntry): number {
-    return compareOwners(a, b) || this.#rank(a) - this.#rank(b) || byClusterAndNode(a, b)
+    return compareOwners(a, b) || rankOf(a) - rankOf(b) || byClusterAndNode(a, b)
   }
 
-  #rank({ cluster_id, health }: QueueEntry): number {
-    return Number(cluster_id !== this.#context.clusterId) * 2 + Number(health !== 'healthy')
-  }
-
-  #faultOf({ cluster_id, node_id }: QueueEntry): ExplainedReason | undefined {
+  #faultOf({ cluster_id, node_id, queue_name }: QueueEntry): ExplainedReason | undefined {
     if (!this.#allows(cluster_id))
       return { code: 'cluster_not_allowed', text: 'is in a cluster to which nothing is sent' }
+    if ((this.homeOf(queue_name) ?? cluster_id) !== cluster_id)
+      return { code: 'policy', text: 'is in another cluster, and this one has its own queue' }
     return node_id === this.#context.fabric.nodeId
       ? undefined
       : this.#context.fabric.nodeProblem(node_id)
   }
+}
+
+function rankOf({ health }: QueueEntry): number {
+  return Number(health !== 'healthy')
 }

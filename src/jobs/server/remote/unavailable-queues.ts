@@ -31,6 +31,8 @@ export interface UnavailableQueuesDeps {
   }
   /** Returns undefined if this node has no durable storage. */
   storage(): NodeStorage | undefined
+  /** Called with each queue that is remembered, which the catalog may never have listed. */
+  remembered?(entry: QueueEntry): void
 }
 
 export interface UnavailableQueue {
@@ -375,11 +377,14 @@ export class UnavailableQueues {
       this.#size++
     }
     this.#queues.set(name, nodes.set(node, remembered))
+    this.#deps.remembered?.(entry)
     if (before !== undefined && !isSameQueue(before.entry, entry))
       this.#replaced.vanished(before.entry)
     const isNew = before === undefined || claimOf(before.entry) !== claimOf(entry)
-    // Events are matched with these triggers while the queue's node is down.
-    const isChanged = before?.entry.metadata.triggers !== entry.metadata.triggers
+    // Events and publications are matched with these while the queue's node is down.
+    const isChanged = ['triggers', 'routes'].some(
+      (member) => before?.entry.metadata[member] !== entry.metadata[member],
+    )
     if ((isNew || isChanged) && !isKept) this.#store(entry)
   }
 

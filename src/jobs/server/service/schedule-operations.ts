@@ -49,7 +49,6 @@ export function scheduleOperations(
       'queue_schedule',
       (queue, input) => {
         const ofMessage = splitUser(withTagsHeader(queue.name, parsed(input.options) ?? {}))
-        jobs.priorities.check(queue, ofMessage.options)
         const scheduled = queues.schedule(queue.name, {
           name: input.schedule_name,
           topic: input.topic ?? queue.name,

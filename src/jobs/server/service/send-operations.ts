@@ -8,7 +8,6 @@ import { checkMessageId } from '../front/config.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
 import { rawOf } from '../front/message-format.ts'
 import { isRepeat } from '../front/send-result.ts'
-import type { IgnoredPriorities } from '../jobs/ignored-priority.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueAccess, SendInit } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
@@ -162,7 +161,7 @@ export function sendOperations(
       // to `queue_send`.
       { raw: true, scope: 'local', encode },
     ),
-    transactionOperation(access, deps.meters, jobs.priorities),
+    transactionOperation(access, deps.meters),
   ]
 }
 
@@ -177,11 +176,7 @@ function answerText(results: readonly QueueSendResult[], frameBytesMax: number):
 }
 
 /** Prepares the row that transactional-send.ts inserts in the application's transaction. */
-function transactionOperation(
-  access: QueueAccess,
-  meters: MessageMeters | undefined,
-  priorities: IgnoredPriorities,
-): Operation {
+function transactionOperation(access: QueueAccess, meters: MessageMeters | undefined): Operation {
   return operation(
     'queue_prepare_send',
     (input, call) => {
@@ -191,7 +186,6 @@ function transactionOperation(
       return access.at(queueName, isLocal, call, kwargs, async (queue) => {
         const { shared } = queue
         if (shared === undefined) return { queue_id: null, row: null, error_message: null }
-        priorities.check(queue, options)
         const text = rawOf(payload)
         const checkedId = id === null ? undefined : checkMessageId(queueName, id)
         const ofKey = await shared.waitingOfKey(options)

@@ -177,7 +177,6 @@ function startOrSignalOperation(
       return jobs.change(input, call, kwargs, async (queue) => {
         if (access.isMerging(queue)) throw new JobMovingError(queueName, id)
         const ofRun = parsed(options) ?? {}
-        jobs.priorities.check(queue, ofRun)
         // The starts that are ahead of this call may be waiting for the hook that makes it.
         if (input.is_from_hook) await applyStarts(deps.host.env, queue, id, { isFromHook: true })
         const answer = await startOrSignal(deps.host.env, queue, id, {
@@ -212,7 +211,6 @@ function prepareStartOperation(
       const payload = rawOf(input.payload)
       const value = checkedSignal(input, payload.text.length)
       const options = parsed(input.options) ?? {}
-      jobs.priorities.check(queue, options)
       if (queue.shared !== undefined)
         meters?.runs.signalled(queue.name, name, undefined, originOf(call)?.caller)
       const signal = { key: key ?? jobs.newId(), name: name.toWellFormed(), value }

@@ -420,7 +420,8 @@ export class FabricAccess extends QueueAccess {
     )?.node_id
   }
 
-  override missing(queueName: string, cluster: string | undefined, call: Call): MpregError {
+  override missing(queueName: string, named: string | undefined, call: Call): MpregError {
+    const cluster = named ?? this.joined?.federation.directory.homeOf(queueName)
     const known = this.announced(queueName)
     const unreachable = this.#unreachable(queueName, cluster, known)
     if (unreachable !== undefined) return unreachable

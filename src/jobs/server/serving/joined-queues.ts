@@ -7,6 +7,7 @@ import type { FabricHost, FabricPart, SystemHost } from '../../../cluster/contra
 import type { QueueStorage } from '../../storage/index.ts'
 import { readOutputNews } from '../../wire/index.ts'
 import { queueStorageOf } from '../front/queue-storage.ts'
+import { AnnouncedRoutes } from '../remote/announced-routes.ts'
 import { VOTE_TOPICS } from '../remote/cross-cluster/constants.ts'
 import { explainDispatch } from '../remote/cross-cluster/explain-dispatch.ts'
 import { QueueFederation } from '../remote/federation.ts'
@@ -20,7 +21,9 @@ import {
   EXCHANGE_FUNCTION,
 } from '../remote/merging/node-questions.ts'
 import { OnDemandSends } from '../remote/on-demand-sends.ts'
+import { OwnQueueNames } from '../remote/own-queue-names.ts'
 import type { AnnouncedQueues } from '../remote/queue-directory.ts'
+import { RECEIPT_TOPIC, RoutedPublications } from '../remote/routed-publications.ts'
 import { UnavailableQueues, type UnavailableReport } from '../remote/unavailable-queues.ts'
 import { WakeupBroadcaster } from '../remote/wakeup-broadcaster.ts'
 import { WithdrawnQueues } from '../remote/withdrawn-queues.ts'
@@ -60,6 +63,9 @@ export class JoinedQueues {
   readonly #stopping = new AbortController()
   readonly #joinedMs: number
   readonly absent: UnavailableQueues
+  readonly ownNames: OwnQueueNames
+  readonly #routes: AnnouncedRoutes
+  readonly #publications: RoutedPublications
   readonly federation: QueueFederation
   readonly clusters: OnDemandSends
   readonly lost: LostQueues
@@ -77,14 +83,33 @@ export class JoinedQueues {
     this.#joinedMs = env.clock.monotonic()
     this.#found = hubs?.ask && new HubLookups(env.clock, clusterId, hubs.ask)
     this.ask = createNodeQuestions(env, clusterId, fabric, this.#stopping.signal)
+    const isInPostgres = settings.persistenceConfig?.mode === 'postgres'
+    this.ownNames = new OwnQueueNames({
+      env,
+      clusterId,
+      catalog,
+      keys: () =>
+        !isInPostgres && host.storage()?.isDurable ? host.storage()?.keys : undefined,
+    })
     this.absent = new UnavailableQueues({
       env,
       clusterId,
       fabric,
       storage: () => (served()?.claims === undefined ? undefined : served()?.storage()),
+      remembered: (entry) => {
+        this.ownNames.note(entry)
+        this.#routes.note(entry)
+      },
+    })
+    this.#routes = new AnnouncedRoutes(clusterId, fabric, this.absent)
+    this.#publications = new RoutedPublications({
+      env,
+      fabric,
+      announced: this.#routes,
+      queues: () => served()?.registry,
     })
     this.#withdrawn = new WithdrawnQueues(catalog, host)
-    const common = { env, clusterId, fabric, catalog: this.#catalog() }
+    const common = { env, clusterId, fabric, catalog: this.#catalog(), ownNames: this.ownNames }
     this.federation = new QueueFederation({
       ...common,
       get queues() {
@@ -108,8 +133,7 @@ export class JoinedQueues {
       voteKeys: () => served()?.storage()?.keys,
     })
     this.lost = new LostQueues(catalog)
-    const storage =
-      settings.persistenceConfig?.mode === 'postgres' ? queueStorageOf(host) : undefined
+    const storage = isInPostgres ? queueStorageOf(host) : undefined
     if (storage !== undefined && 'shared' in storage)
       this.#wakeups = new WakeupBroadcaster(fabric.links, clusterId, storage.shared.wakes)
   }
@@ -168,7 +192,14 @@ export class JoinedQueues {
           topicPrefix: VOTE_TOPICS,
           receive: (...args) => clusters.receive(...args),
         },
+        {
+          type: 'control',
+          topicPrefix: RECEIPT_TOPIC,
+          receive: (_from, message) => this.#publications.receive(message),
+        },
       ],
+      publications: this.#publications,
+      staysInCluster: (command) => this.ownNames.concerns(command),
       frames: {
         'fabric-queue-news': (from, { payload }) => this.#wakeups?.receive(from, payload),
         'fabric-output': (from, { payload }) =>
@@ -197,6 +228,9 @@ export class JoinedQueues {
   close(): void {
     this.#stopping.abort()
     this.absent.close()
+    this.ownNames.stop()
+    this.#routes.stop()
+    this.#publications.close()
     this.lost.stop()
     this.#withdrawn.stop()
     this.clusters.close()

@@ -12,6 +12,7 @@ import {
   differMuch,
 } from '../remote/announced-counts.ts'
 import { troubleOf } from '../remote/announced-faults.ts'
+import { routesText } from '../remote/announced-routes.ts'
 import type { MergeClaims } from '../remote/merging/claims.ts'
 import type { QueueApi } from './queue-api.ts'
 
@@ -21,7 +22,7 @@ const DEGRADED_SHARE = 0.8
 const REVIEWS_PER_COUNT = 3
 
 export class QueueOffers {
-  readonly #queues: Pick<QueueApi, 'faultsOf' | 'list'>
+  readonly #queues: Pick<QueueApi, 'faultsOf' | 'list' | 'registry'>
   readonly #claims: MergeClaims | undefined
   /** The announced fault of each queue. */
   readonly #troubles = new Map<string, string | undefined>()
@@ -35,7 +36,7 @@ export class QueueOffers {
 
   constructor(
     { nodeScope, nodeTags }: SystemHost['settings'],
-    queues: Pick<QueueApi, 'faultsOf' | 'list'>,
+    queues: Pick<QueueApi, 'faultsOf' | 'list' | 'registry'>,
     claims: MergeClaims | undefined,
   ) {
     this.#queues = queues
@@ -118,6 +119,7 @@ export class QueueOffers {
   #offerOf(queue: Queue) {
     const trouble = this.#troubles.get(queue.name)
     const counts = this.#counts.get(queue.name)?.counts
+    const patterns = this.#queues.registry.routes.of(queue.name).map(({ pattern }) => pattern)
     return {
       queue_name: queue.name,
       delivery_guarantees:
@@ -129,6 +131,7 @@ export class QueueOffers {
         ...announcedConfig(queue.config),
         ...(queue.shared && { shared_id: queue.shared.id }),
         ...this.#claims?.announced(queue.name),
+        ...(patterns.length > 0 && { routes: routesText(patterns) }),
         ...(trouble !== undefined && { trouble }),
         ...(counts !== undefined && { counts: countsText(counts) }),
       },

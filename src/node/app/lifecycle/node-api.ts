@@ -146,10 +146,21 @@ export interface Node extends NamedSystems, Presence, ServerMethods {
   /**
    * Publishes an event on this node and returns the number of subscriptions that received it. If
    * the contract validates the event asynchronously, this returns 0 and an invalid event is logged
-   * instead of thrown.
+   * instead of thrown. It does not wait for routed queues, as {@link publishAndWait} does.
    * @throws {SchemaError} If the event does not match the contract.
+   * @throws {MessageTooLargeError} If the event is too large to reach its subscribers.
    */
   publish(topic: string, payload: unknown, headers?: Readonly<Record<string, unknown>>): number
+  /**
+   * Publishes an event, and resolves when every queue that its topic is routed to has it, like
+   * {@link Client.publish}. Rejects with `OperationRefusedError` if such a queue refuses it or
+   * cannot be reached, and with the errors of {@link publish}.
+   */
+  publishAndWait(
+    topic: string,
+    payload: unknown,
+    headers?: Readonly<Record<string, unknown>>,
+  ): Promise<void>
   /**
    * Subscribes within this process, and returns a function that unsubscribes. Errors and rejections
    * from `receive` are logged.

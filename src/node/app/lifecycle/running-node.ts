@@ -33,6 +33,7 @@ import {
 } from '../../../core/base/index.ts'
 import type { ContractChecks } from '../../../core/client/contract/checks.ts'
 import type { Contract } from '../../../core/client/contract/contract.ts'
+import { OperationRefusedError } from '../../../core/client/errors.ts'
 import { loopIdleClock } from '../../../core/platform/runtime.ts'
 import type { TopicExplanation } from '../../../core/pubsub/index.ts'
 import {
@@ -407,6 +408,21 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     valueWarnings.sample('an event on', topic, payload)
     if (checks === undefined) return this.#host.publications.own(topic, payload, headers)
     return this.#publishChecked(checks, topic, payload, headers)
+  }
+
+  async publishAndWait(...event: Parameters<Node['publish']>): Promise<void> {
+    if (this.#host.systems.keeper === undefined || this.#state === 'stopped')
+      throw new OperationRefusedError(
+        'the node is not running, so it cannot tell which queues a topic is routed to',
+      )
+    const { checks, valueWarnings } = this.#client
+    const [topic, payload] = event
+    const headers = copyValue(event[2])
+    valueWarnings.sample('an event on', topic, payload)
+    const publish = (kept: unknown) => this.#host.publications.ownAwaited(topic, kept, headers)
+    const refusal = await (checks ? checks.publishing(topic, payload, publish) : publish(payload))
+    if (refusal !== undefined)
+      throw new OperationRefusedError(refusal.text, { errorCode: refusal.code })
   }
 
   #publishChecked(checks: ContractChecks, ...event: Parameters<Node['publish']>): number {

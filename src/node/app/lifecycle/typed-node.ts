@@ -94,6 +94,12 @@ interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A>, Workfl
     payload: PublishedPayload<A, T>,
     headers?: Readonly<Record<string, unknown>>,
   ): number
+  /** See {@link Node.publishAndWait}. */
+  publishAndWait<T extends TopicName<A>>(
+    topic: T,
+    payload: PublishedPayload<A, T>,
+    headers?: Readonly<Record<string, unknown>>,
+  ): Promise<void>
   /** See {@link Node.subscribe}. */
   subscribe<P extends string>(
     patterns: KnownPattern<A, P> | readonly KnownPattern<A, P>[],

@@ -10,7 +10,7 @@ import { presenceSystem } from '../../../cluster/presence/system.ts'
 import type { NodeUsers } from '../../../cluster/users/index.ts'
 import { usersSystem } from '../../../cluster/users/system.ts'
 import { currentScope, type Env, nameNode, type Tracer } from '../../../core/base/index.ts'
-import { type PubsubForwarding, TopicExchange } from '../../../core/pubsub/index.ts'
+import { TopicExchange } from '../../../core/pubsub/index.ts'
 import type { FunctionNames } from '../../../core/rpc/index.ts'
 import {
   type Absence,
@@ -42,7 +42,7 @@ import { machineViews } from '../processes/machine-view.ts'
 import type { Machine } from '../runtime/machine.ts'
 import { createOwnCalls } from '../sessions/in-process-calls.ts'
 import { InProcessSubscriber, subscribeInProcess } from '../sessions/in-process-subscriptions.ts'
-import { Publications } from '../sessions/publications.ts'
+import { type Forwarding, Publications } from '../sessions/publications.ts'
 import type { PublishMiddleware } from '../sessions/publish-middleware.ts'
 import { Session } from '../sessions/session.ts'
 import { type OpenSession, SessionRecords } from '../sessions/session-records.ts'
@@ -210,6 +210,7 @@ export class NodeHost {
       settings,
       exchange: this.exchange,
       tracer: deps.tracer,
+      keeper: () => this.systems.keeper,
       middleware: this.publishMiddleware,
       meters: this.meters,
       work,
@@ -282,10 +283,7 @@ export class NodeHost {
   }
 
   /** From now on, calls and publications reach other nodes. */
-  join(
-    functions: FabricFunctions,
-    pubsub: Pick<PubsubForwarding, 'published' | 'batched' | 'reachesUnlisted'>,
-  ): void {
+  join(functions: FabricFunctions, pubsub: Forwarding): void {
     this.placement.join(functions)
     this.publications.join(pubsub)
   }

@@ -156,6 +156,7 @@ export class RemoteCalls {
       },
       rules: {
         runsWhereItArrives: builtins.runsWhereItArrives,
+        staysInCluster: (command) => this.#host.systems.staysInCluster(command),
         isLeft: (name) => drain.isOn && !builtins.isBuiltin(name),
       },
       absence,
@@ -255,6 +256,7 @@ export class RemoteCalls {
       onRefused,
       onTooLarge: (topic, limit) => this.#losses.tooLarge(topic, limit.node, excessOf(limit)),
       onPublished: (topic, plan) => this.#losses.published(topic, plan),
+      onReceiptWanted: (...given) => this.#host.systems.keeper?.sendReceipt(...given),
       deliver: (message) => exchange.publish(message),
       routes: {
         nextHeaders(inbound, correlationId) {

@@ -4,6 +4,7 @@
  */
 
 import type { Rights } from '../../../cluster/authorization/index.ts'
+import type { PublicationKeeper, PublicationOutcome } from '../../../cluster/contract/index.ts'
 import type { Env, Tracer } from '../../../core/base/index.ts'
 import {
   deliverTraced,
@@ -12,9 +13,10 @@ import {
   publicationSpan,
   topicProblem,
 } from '../../../core/pubsub/index.ts'
-import type { Caller, RequestSource } from '../../../core/rpc/index.ts'
+import { type Caller, knownUser, type RequestSource } from '../../../core/rpc/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { RefusalLedger, WorkOrigin, WorkTable } from '../../../core/telemetry/index.ts'
+import { MessageTooLargeError } from '../../../core/transport/index.ts'
 import {
   encodeMessage,
   encodeValidated,
@@ -22,6 +24,7 @@ import {
   FrameError,
   type Message,
   MpregError,
+  orRaise,
   type PublishBatch,
   RawJson,
   tracedMessage,
@@ -30,14 +33,22 @@ import type { Meters } from '../../../observe/recording/index.ts'
 import { TopicMeters } from '../../../observe/recording/index.ts'
 import { type PublishMiddleware, runAfter, runBefore } from './publish-middleware.ts'
 
-type Forwarding = Pick<PubsubForwarding, 'published' | 'batched' | 'reachesUnlisted'>
+export type Forwarding = Pick<
+  PubsubForwarding,
+  'published' | 'batched' | 'reachesUnlisted' | 'sizeLimitFor'
+>
 
 type Publisher = Pick<RequestSource, 'caller' | 'origin'>
 
 export interface PublicationsDeps {
   readonly env: Env
-  readonly settings: Pick<Settings, 'name' | 'pubsubReservedTopicsProtected'>
+  readonly settings: Pick<
+    Settings,
+    'clientMessageBytesMax' | 'name' | 'peerMessageBytesMax' | 'pubsubReservedTopicsProtected'
+  >
   readonly exchange: Pick<Exchange, 'publish'>
+  /** Returns undefined until the node has joined the fabric. */
+  keeper(): PublicationKeeper | undefined
   readonly tracer: Tracer
   readonly middleware: readonly PublishMiddleware[]
   /** Undefined if monitoring is disabled. */
@@ -55,6 +66,11 @@ class TopicRefusedError extends MpregError {
   override readonly name = 'TopicRefusedError'
   readonly code = 'topic_refused'
 }
+
+/** A message of fewer characters fits every link that can carry the node's own frames. */
+const UNCHECKED_CHARACTERS = 1_024
+/** The room for the routing headers and the trace context of a copy. */
+const ENVELOPE_BYTES = 2_048
 
 export class Publications {
   /** Undefined if monitoring is disabled. */
@@ -75,42 +91,50 @@ export class Publications {
 
   /**
    * Publishes for a client, unless the topic rules or a hook forbid it. `accepted` runs after the
-   * deliveries and before the `after` hooks. An error that a `before` hook throws is rethrown.
+   * deliveries and before the `after` hooks. If the topic is routed to queues, it gets their
+   * outcome, for which the acknowledgement must wait. An error that a `before` hook throws is
+   * rethrown.
    * @throws {TopicRefusedError} If the topic is invalid or reserved.
    * @throws {RpcError} With code 403 if the caller may not publish on the topic.
+   * @throws {MessageTooLargeError} If the message could not reach its subscribers.
    */
   publish(
     message: Message,
     { caller, origin }: Publisher,
-    accepted?: (deliveries: number) => void,
+    accepted?: (deliveries: number, routed: PublicationOutcome | undefined) => void,
   ): void {
     const { middleware } = this.#deps
     try {
       this.#demandTopic(message.topic, caller)
+      this.#demandSize(message, caller)
       runBefore(middleware, message, { caller })
     } catch (error) {
       this.meters?.refused(message, origin, error)
       throw error
     }
-    const deliveries = this.#deliver(message, origin)
-    accepted?.(deliveries)
+    const keeper = this.#deps.keeper()
+    const receipts = keeper?.expectReceipts(message)
+    const deliveries = this.#deliver(message, origin, receipts !== undefined)
+    accepted?.(deliveries, keeper?.confirm(message, receipts))
     runAfter(middleware, message, { caller, deliveries })
   }
 
   /**
    * Publishes the messages of a batch, applying the rules of {@link publish} to each.
    * @param refused Called for each message that is not published.
+   * @param routed Called for each message whose topic is routed to queues.
    */
   publishBatch(
     messages: PublishBatch['messages'],
     publisher: Publisher,
     refused: (index: number, error: unknown) => void,
+    routed: (index: number, outcome: PublicationOutcome) => void,
   ): void {
     const publishAll = (): void =>
       messages.forEach((message, index) => {
         try {
           if (message instanceof FrameError) throw message
-          this.publish(message, publisher)
+          this.publish(message, publisher, (_, outcome) => outcome && routed(index, outcome))
         } catch (error) {
           refused(index, error)
         }
@@ -122,10 +146,19 @@ export class Publications {
   /**
    * Publishes for the node itself. Returns the number of local subscriptions that received the
    * message.
+   * @throws {MessageTooLargeError} If the message could not reach its subscribers.
    */
   own(topic: string, payload: unknown, headers?: Readonly<Record<string, unknown>>): number {
-    const message = this.#encoded(topic, payload, this.#deps.env.random.ulid(), headers)
-    return this.#deliver(tracedMessage(message, headers), this.meters && this.#deps.ownOrigin?.())
+    return this.#deliver(this.#ownMessage(topic, payload, headers), this.#ownOrigin, false)
+  }
+
+  /** Like {@link own}, and resolves when the queues that the topic is routed to have answered. */
+  async ownAwaited(...event: Parameters<Publications['own']>): PublicationOutcome {
+    const message = this.#ownMessage(...event)
+    const keeper = this.#deps.keeper()
+    const receipts = keeper?.expectReceipts(message)
+    this.#deliver(message, this.#ownOrigin, receipts !== undefined)
+    return keeper?.confirm(message, receipts)
   }
 
   /**
@@ -163,6 +196,32 @@ export class Publications {
         .scope('server')
         .warn(`intermediate result ${messageId} not published: ${errorLine(error)}`)
     }
+  }
+
+  get #ownOrigin(): WorkOrigin | undefined {
+    return this.meters && this.#deps.ownOrigin?.()
+  }
+
+  #ownMessage(...[topic, payload, headers]: Parameters<Publications['own']>): Message {
+    const message = this.#encoded(topic, payload, this.#deps.env.random.ulid(), headers)
+    this.#demandSize(message)
+    return tracedMessage(message, headers)
+  }
+
+  /** @throws {MessageTooLargeError} If this node's connections or a needed link cannot carry it. */
+  #demandSize({ text, topic }: Message, caller?: Caller): void {
+    if (text.length < UNCHECKED_CHARACTERS) return
+    const { settings } = this.#deps
+    const ofLink = this.#forwarding?.sizeLimitFor(topic)
+    const limit =
+      ofLink?.bytesMax ?? Math.max(settings.clientMessageBytesMax, settings.peerMessageBytesMax)
+    const bytesMax = limit - Math.min(ENVELOPE_BYTES, limit >> 2) - Buffer.byteLength(topic)
+    if (text.length * 3 <= bytesMax) return
+    const bytes = Buffer.byteLength(text)
+    if (bytes <= bytesMax) return
+    // The advice names a node, which is not for the application's users.
+    const remedy = caller && knownUser(caller) ? '' : orRaise(ofLink)
+    throw new MessageTooLargeError(bytes, bytesMax, `; publish less on '${topic}'${remedy}`)
   }
 
   #encoded(
@@ -210,7 +269,7 @@ export class Publications {
    * Delivers a message to local subscribers, then forwards it to those on other nodes. Returns the
    * number of local deliveries.
    */
-  #deliver(message: Message, origin: WorkOrigin | undefined): number {
+  #deliver(message: Message, origin: WorkOrigin | undefined, wantsReceipts: boolean): number {
     const { env, exchange, meters, tracer } = this.#deps
     const startedMs = meters === undefined ? 0 : env.clock.monotonic()
     const span = publicationSpan(tracer, message)
@@ -222,7 +281,7 @@ export class Publications {
             () => exchange.publish(message),
             message,
           )
-    const plan = this.#forwarding?.published(message, span) ?? 'no_subscribers'
+    const plan = this.#forwarding?.published(message, span, wantsReceipts) ?? 'no_subscribers'
     const isUnheard =
       deliveries === 0 &&
       plan === 'no_subscribers' &&

@@ -29,6 +29,7 @@ import {
   type Message,
   notificationTail,
   offeringBatches,
+  type QueueRefusal,
   type RefusedRow,
   type Subscription,
 } from '../../../core/wire/index.ts'
@@ -104,7 +105,12 @@ export class TopicSession {
       const { message, u } = decodePublish(frame, text)
       const ack = encodeAck(u, true, null)
       const answer = this.#agreesToBatches(frame) ? offeringBatches(ack) : ack
-      publications.publish(message, this.#owner, () => this.#answers.send(answer))
+      publications.publish(message, this.#owner, (_, routed) => {
+        if (routed === undefined) return this.#answers.send(answer)
+        void routed.then((why) =>
+          this.#answers.send(why === undefined ? answer : encodeAck(u, false, this.#textOf(why))),
+        )
+      })
     } catch (error) {
       this.#answers.refuse(frame, error)
     }
@@ -117,13 +123,25 @@ export class TopicSession {
       const { messages, u } = decodePublishBatch(frame, text)
       const refused: RefusedRow[] = []
       records.counters.publish += messages.length
-      publications.publishBatch(messages, this.#owner, (index, error) =>
-        refused.push([index, this.#answers.reasonOf(error)]),
+      const routed: Promise<unknown>[] = []
+      publications.publishBatch(
+        messages,
+        this.#owner,
+        (index, error) => refused.push([index, this.#answers.reasonOf(error)]),
+        (index, outcome) =>
+          routed.push(outcome.then((why) => why && refused.push([index, this.#textOf(why)]))),
       )
-      this.#answers.send(encodeBatchAck(u, refused))
+      const acknowledge = (): void => this.#answers.send(encodeBatchAck(u, refused))
+      if (routed.length === 0) acknowledge()
+      else void Promise.all(routed).then(acknowledge)
     } catch (error) {
       this.#answers.refuse(frame, error)
     }
+  }
+
+  /** A user does not get the reason, which names a queue and can quote its storage. */
+  #textOf({ text }: QueueRefusal): string {
+    return this.#answers.userErrors === undefined ? text : 'the message could not be stored'
   }
 
   /**

@@ -9,6 +9,7 @@ import type {
   FabricHost,
   FabricPart,
   Majority,
+  PublicationKeeper,
   System,
   SystemDefinition,
   SystemFunction,
@@ -27,7 +28,7 @@ import {
   RegistrationError,
 } from '../../../core/rpc/index.ts'
 import type { Explanation } from '../../../core/telemetry/index.ts'
-import { type FabricMessage, InvalidOptionError } from '../../../core/wire/index.ts'
+import { type Command, type FabricMessage, InvalidOptionError } from '../../../core/wire/index.ts'
 import type { Audit } from '../../../observe/audit/index.ts'
 import { recorded } from '../../../observe/audit/index.ts'
 import { auditSystem } from '../../../observe/audit/system.ts'
@@ -85,6 +86,8 @@ export class Systems {
   readonly #clusterId: string
   readonly #functionNames = new Set<string>()
   readonly #observers = new Set<(added: SystemAdditions) => void>()
+  #keeper: PublicationKeeper | undefined
+  #clusterRules: readonly FabricPart[] = []
   #explanations: NonNullable<FabricPart['explanations']> = {}
 
   constructor(all: readonly SystemDefinition[], host: SystemHost) {
@@ -203,6 +206,15 @@ export class Systems {
     return allOf(this.#systems.map((system) => system.restore?.()))
   }
 
+  /** Undefined until the node has joined the fabric. */
+  get keeper(): PublicationKeeper | undefined {
+    return this.#keeper
+  }
+
+  staysInCluster(command: Command): boolean {
+    return this.#clusterRules.some((part) => part.staysInCluster?.(command))
+  }
+
   join(fabric: FabricHost): JoinedSystems {
     if (this.#hasCustomSystems) {
       const { announcer, dialing, hubs, links, membership, peers, requests, router } = fabric
@@ -211,6 +223,8 @@ export class Systems {
     }
     const parts = this.#systems.map((system) => system.join?.(fabric) ?? {})
     this.#explanations = Object.assign({}, ...parts.map((part) => part.explanations))
+    this.#keeper = parts.find((part) => part.publications)?.publications
+    this.#clusterRules = parts.filter((part) => part.staysInCluster)
     const messages = parts.flatMap((part) => part.messages ?? [])
     return {
       receiverOf: ({ message_type, topic }) =>

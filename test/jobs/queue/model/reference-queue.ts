@@ -323,7 +323,7 @@ export class ReferenceQueue {
   }
 
   #asNewlySent({ priority }: QueueSendOptions) {
-    const rank = this.config.queue_type === 'priority' ? (priority ?? 0) : 0
+    const rank = priority ?? 0
     const now = this.#now
     return {
       state: 'waiting' as const,

@@ -48,7 +48,7 @@ export class FlowRanks {
   /** Returns the rank of a message that is about to enter. */
   assign(message: QueueMessage): number {
     const flow = this.#state.flowOf(message)
-    const rank = flow === undefined ? this.#state.rankOf(message) : this.#rankIn(flow, message)
+    const rank = flow === undefined ? message.options.priority : this.#rankIn(flow, message)
     this.note(message, rank)
     return rank
   }

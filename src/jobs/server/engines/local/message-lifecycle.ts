@@ -151,7 +151,7 @@ export class MessageLifecycle {
     order: number,
     delaySeconds: number,
     ageSeconds = 0,
-    rank = this.#state.rankOf(message),
+    rank = message.options.priority,
   ): StoredMessage {
     const nowMs = this.#state.env.clock.monotonic()
     const sentMs = nowMs - ageSeconds * 1000

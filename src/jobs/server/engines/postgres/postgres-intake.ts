@@ -305,7 +305,7 @@ export class PostgresIntake implements Intake {
     return {
       id,
       topic,
-      rank: state.rankOf(message),
+      rank: options.priority,
       key: orderKeyIn(options) ?? null,
       fairKey: isFair(state.config) ? fairKeyIn(options) : flow,
       replaceKey: options.replace_key,

@@ -12,6 +12,7 @@ import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import type { Cancel, Env, LogScope } from '../../../../core/base/index.ts'
 import { errorLine, type QueueEntry } from '../../../../core/wire/index.ts'
 import type { QueueConfig, QueueDeclared } from '../../../wire/index.ts'
+import { bothDeclarations } from '../../registry/declared-expiry.ts'
 import { claimOf, isStored, ownerAmong, targetOf } from '../../remote/merging/ownership.ts'
 
 export interface StandingDeclarationsDeps {
@@ -57,7 +58,7 @@ export class StandingDeclarations {
 
   note(name: string, given: Partial<QueueConfig>, answer: QueueDeclared): void {
     const before = this.#standing.get(name)
-    const options = { ...before?.options, ...given }
+    const options = bothDeclarations(before?.options ?? {}, given)
     // An earlier declaration that is still deferred has options that this call did not apply.
     const isBehind =
       before?.answer.status === 'deferred' && Object.keys(options).some((key) => !(key in given))

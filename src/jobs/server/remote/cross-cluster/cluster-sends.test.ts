@@ -48,6 +48,7 @@ function setUp() {
     sent.map(({ message }) => message.payload.parse() as QueueConsensusRequest)
   const context: QueueContext = {
     env,
+    ownNames: new Set(),
     clusterId: 'home',
     queues: {
       get: (name: string) => (name === 'stock' ? stock : undefined),

@@ -119,10 +119,7 @@ export const redriveLetters = statement<Selection>(`
     UPDATE mpreg.message m
     SET id = back.new_id, first_id = coalesce(m.first_id, m.id), sent = now(), attempt = 0,
         died = NULL, reason = NULL, reason_code = NULL, detail = NULL, consumers = NULL, postponed = NULL,
-        rank = CASE (SELECT config::json->>'queue_type' FROM mpreg.queue WHERE number = @queue)
-          WHEN 'priority' THEN coalesce(m.priority, 0)
-          ELSE 0
-        END,
+        rank = coalesce(m.priority, 0),
         deliveries_max = CASE WHEN m.is_job OR m.postponed IS NOT NULL
           THEN ${OWN_DELIVERIES_MAX} ELSE m.deliveries_max END
     FROM back

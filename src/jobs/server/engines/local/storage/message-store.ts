@@ -387,7 +387,7 @@ export class MessageStore {
   ): Omit<NewMessage, 'body'> {
     const sentMs = this.#nowMs()
     const plain = {
-      rank: this.#state.flows?.assign(message) ?? this.#state.rankOf(message),
+      rank: this.#state.flows?.assign(message) ?? message.options.priority,
       sentMs,
       dueMs: delaySeconds > 0 ? Math.ceil(sentMs + delaySeconds * 1000) : null,
       keep: this.#pending.fairShare !== undefined || this.#hasRoom(characters),

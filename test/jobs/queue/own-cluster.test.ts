@@ -1,0 +1,59 @@
+/** The work of a cluster's queue stays in that cluster. In virtual time. */
+import { expect, it, onTestFinished } from 'vitest'
+import { createTestFabric } from '../../../src/testing.ts'
+import { sampleOf } from '../../support/sampled.ts'
+
+const [ABROAD, WEB, WORKER] = [0, 1, 2]
+
+async function setUp(isStored: boolean, hasQueues: boolean) {
+  const fabric = await createTestFabric({
+    nodes: 3,
+    seed: 1,
+    disks: isStored,
+    settings: (index) => ({
+      clusterId: index === ABROAD ? 'west' : 'east',
+      federationConfig: { federationMode: 'permissive_bridging' },
+      peers: [ABROAD, WEB].slice(0, index).map((at) => `ws://n${at}:7000`),
+      ...(index === WEB && hasQueues && { enableDefaultQueue: true }),
+      ...(isStored && { persistenceConfig: { mode: 'memory' } }),
+    }),
+  })
+  onTestFinished(() => fabric.close())
+  await fabric.advance(10_000)
+  // The foreign queue is the older one, which would make it the owner within one cluster.
+  for (const name of ['mails', 'only-abroad'])
+    await fabric.settle(fabric.node(ABROAD).declareQueue(name))
+  await fabric.advance(2_000)
+  await fabric.settle(fabric.node(WORKER).declareQueue('mails'))
+  await fabric.advance(2_000)
+  const waiting = (index: number, name = 'mails') =>
+    fabric.node(index).queues?.get(name)?.statistics().current_queue_size
+  return { fabric, waiting }
+}
+
+const CASES = [false, true].flatMap((isStored) =>
+  [false, true].flatMap((hasQueues) =>
+    (['stop', 'crash'] as const).map((end) => ({ end, hasQueues, isStored })),
+  ),
+)
+
+it.each(sampleOf(CASES))('while its node is down: %o', async ({ end, hasQueues, isStored }) => {
+  const { fabric, waiting } = await setUp(isStored, hasQueues)
+  const web = () => fabric.node(WEB)
+  await fabric.settle(web().send('mails', 'first'))
+  expect([waiting(WORKER), waiting(ABROAD)]).toEqual([1, 0])
+  await fabric[end](WORKER)
+  await fabric.advance(30_000)
+  if (isStored) await fabric.restart(WEB)
+  await fabric.advance(10_000)
+  const sent = [web().send('mails', 1), web().send('mails', 2), web().submit('mails', 3)]
+  const outcomes = await fabric.settle(Promise.allSettled(sent))
+  expect(outcomes.map(({ status }) => status)).toEqual(['rejected', 'rejected', 'rejected'])
+  expect(waiting(ABROAD)).toBe(0)
+
+  const kwargs = { queue_name: 'mails', payload: 'meant for the west', target_cluster: 'west' }
+  await fabric.settle(web().callWith({ kwargs }, 'queue_send'))
+  await expect(fabric.call(WEB, 'queue_receive', 'mails')).rejects.toThrow()
+  await fabric.settle(web().send('only-abroad', 1))
+  expect([waiting(ABROAD), waiting(ABROAD, 'only-abroad')]).toEqual([1, 1])
+})
