@@ -26,6 +26,16 @@ export interface PromisedQueues extends Promised<QueueStore> {
    * message is stored or refused independently, so the promise never rejects.
    */
   addAll(queue: string, messages: readonly NewMessage[]): Promise<readonly Outcome<Added>[]>
+  /**
+   * Makes one transaction of the calls to this storage that `start` makes before it returns. If one
+   * of them fails, they all do.
+   */
+  together<T>(start: () => T): T
+}
+
+export interface BlockingStores extends Stores {
+  /** Makes one transaction of the calls to `stores`, which return nothing. */
+  together(write: (stores: Stores) => void): void
 }
 
 export interface LocalQueueStorage extends Storage {
@@ -34,7 +44,7 @@ export interface LocalQueueStorage extends Storage {
   /**
    * Synchronous versions of the same stores. Each call blocks the current thread until it finishes.
    */
-  readonly now: Stores
+  readonly now: BlockingStores
 }
 
 export interface PostgresQueueStorage extends PolledStorage {

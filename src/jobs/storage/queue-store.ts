@@ -64,11 +64,10 @@ export interface QueueStore {
   countDelayed(queue: string, nowMs: number, max: number): number
   /**
    * Atomically records changes to messages that the node holds. Messages and queues that were
-   * already removed stay removed.
-   * @param mayWait Set when the result is not needed soon, so that the call can be delayed briefly
-   *   to share a transaction.
+   * already removed stay removed. After a failure, the storage refuses the queue's writes until a
+   * `resuming` change has succeeded.
    */
-  change(queue: string, changes: readonly QueueChange[], mayWait?: boolean): void
+  change(queue: string, changes: readonly QueueChange[], mode?: ChangeMode): void
   /**
    * Removes messages that the store holds and that were sent before `ms`. A job keeps a copy of
    * its message.
@@ -95,6 +94,8 @@ export interface QueueStore {
   letterBodies(queue: string, ids: readonly number[]): readonly (string | null)[]
   /** Returns those of the ids whose dead letters no longer exist. */
   missingLetters(queue: string, ids: readonly number[]): readonly number[]
+  /** Stores a dead letter that comes from another queue, and returns its id. */
+  addLetter(queue: string, letter: NewLetter): number
   /**
    * Redrives a dead letter, turning it back into a message as if it were newly sent. Returns
    * undefined if the dead letter no longer exists.
@@ -110,6 +111,12 @@ export interface QueueStore {
    */
   removeFingerprints(queue: string, nowMs: number): number
 }
+
+export type ChangeMode =
+  /** The result is not needed soon, so the call can be delayed briefly to share a transaction. */
+  | 'lingering'
+  /** The call repeats all changes of its queue from the first one that has failed. */
+  | 'resuming'
 
 export interface StoredQueue {
   readonly name: string
@@ -299,6 +306,8 @@ export type LetterQuery =
   | { readonly replaceKey: string }
   /** Selects one page of the letters that have all the terms. See `QueueStore.letters`. */
   | { readonly terms: readonly string[]; readonly after: number }
+
+export type NewLetter = Pick<UnindexedLetter, 'body' | 'letter'> & Pick<NewMessage, 'sentMs'>
 
 export interface Fingerprint {
   readonly text: string

@@ -7,6 +7,7 @@ import { dirname } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
 import { diskSpace } from '../disk-space.ts'
 import type { StorageStatus } from '../storage.ts'
+import { FULL } from './sqlite-error.ts'
 import { checkpointPages } from './write-back.ts'
 
 const INTERVAL_MS = 1_000
@@ -29,8 +30,21 @@ export function createSizeLimit(
   let refreshedMs = Number.NEGATIVE_INFINITY
   let limitBytes = 0
   let disk = diskSpace(folder)
+  /** Whether the file has grown beyond the limit. Its pages above the limit then stay free. */
+  let hasBorrowed = false
 
   const bytes = (): number => (pageCount.get() as { page_count: number }).page_count * pageBytes
+
+  const usedBytes = (): number =>
+    bytes() - (freeCount.get() as { freelist_count: number }).freelist_count * pageBytes
+
+  /**
+   * The limit applies only to this connection. If it is below the current size, SQLite keeps the
+   * file at its current size.
+   */
+  function allow(fileBytes: number): void {
+    db.exec(`PRAGMA max_page_count = ${Math.max(1, Math.floor(fileBytes / pageBytes))}`)
+  }
 
   /** Recomputes the limit from the free disk space, at most once per second. */
   function refresh(): void {
@@ -38,22 +52,44 @@ export function createSizeLimit(
     if (nowMs - refreshedMs < INTERVAL_MS) return
     refreshedMs = nowMs
     disk = diskSpace(folder)
-    limitBytes = Math.min(bytesMax, bytes() + Math.max(0, disk.freeBytes - disk.keptFreeBytes))
-    // The limit applies only to this connection. If it is below the current size, SQLite keeps the
-    // file at its current size.
-    db.exec(`PRAGMA max_page_count = ${Math.max(1, Math.floor(limitBytes / pageBytes))}`)
+    const [fileBytes, spareBytes] = [bytes(), disk.freeBytes - disk.keptFreeBytes]
+    const floorBytes = hasBorrowed ? limitBytes : fileBytes
+    limitBytes = Math.min(bytesMax, Math.max(floorBytes, fileBytes + spareBytes))
+    hasBorrowed &&= fileBytes > limitBytes
+    allow(limitBytes)
     if (writesBack) db.exec(`PRAGMA wal_autocheckpoint = ${checkpointPages(disk)}`)
   }
 
   return {
     refresh,
+    /** Lets the file grow into half of the disk's reserve for the duration of one transaction. */
+    borrowing<T>(transaction: () => T): T {
+      const { freeBytes, keptFreeBytes } = diskSpace(folder)
+      hasBorrowed = true
+      allow(bytes() + Math.max(0, freeBytes - keptFreeBytes / 2))
+      try {
+        return transaction()
+      } finally {
+        allow(limitBytes)
+      }
+    },
+    /**
+     * Runs the work of a transaction, and fails as SQLite does on a full file if it has kept
+     * borrowed space.
+     */
+    within<T>(work: () => T): T {
+      if (!hasBorrowed) return work()
+      const allowedBytes = Math.max(limitBytes, usedBytes())
+      const result = work()
+      if (usedBytes() <= allowedBytes) return result
+      throw Object.assign(new Error('database or disk is full'), { errcode: FULL })
+    },
     /**
      * Reports the bytes in use. The file may be larger, in which case the difference is free space
      * inside it.
      */
     read(): Pick<StorageStatus, 'bytes' | 'bytesMax' | 'disk'> {
-      const { freelist_count: free } = freeCount.get() as { freelist_count: number }
-      return { bytes: bytes() - free * pageBytes, bytesMax: Math.floor(limitBytes), disk }
+      return { bytes: usedBytes(), bytesMax: Math.floor(limitBytes), disk }
     },
   }
 }

@@ -38,11 +38,11 @@ export async function storeEvents(
     known.has(one.jobs[0]?.id) ? [] : one.jobs.filter(({ id }) => !known.has(id)),
   )
   if (jobs.length > 1) await checkAll(queue, fresh.flat())
-  // Writes of one turn share a transaction in SQLite. If the disk still refuses the later ones, the
-  // first job is missing, and so a repeat completes the event.
-  const sent = await Promise.all(
-    fresh.map((own) => Promise.all(own.toReversed().map((job) => queue.enqueue(job)))),
-  )
+  // A send that has to wait is stored later. The first job comes last, so that a repeat completes
+  // an event whose node has ended in between.
+  const send = () =>
+    fresh.map((own) => Promise.all(own.toReversed().map((job) => queue.enqueue(job))))
+  const sent = await Promise.all(jobs.length > 1 ? queue.together(send) : send())
   const refused = sent.flat().find(({ success }) => !success)
   if (refused !== undefined)
     throw new EventRefusedError({

@@ -38,6 +38,8 @@ export interface QueueEngine {
   readonly shared?: SharedView | undefined
   /** Set only by the engine whose messages can move to another node. */
   readonly moves?: MessageTransfer | undefined
+  /** Set only by an engine that stores on the node's disk. See `Queue.together`. */
+  readonly together?: (<T>(start: () => T) => T) | undefined
   /** Whether the messages outlive the process. */
   readonly isDurable: boolean
   /** Whether the queue had messages before this process opened it. */

@@ -94,6 +94,10 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
     return this.#admission.send(this.#admission.prepare(message))
   }
 
+  together<T>(start: () => T): T {
+    return this.#engine.together ? this.#engine.together(start) : start()
+  }
+
   refusalOf(message: OutgoingMessage): Promise<QueueRefusal | undefined> {
     return this.#admission.refusalOf(this.#admission.prepare(message))
   }

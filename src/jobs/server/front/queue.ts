@@ -70,6 +70,12 @@ export interface Queue {
    */
   enqueue(message: OutgoingMessage): QueueSendResult | Promise<QueueSendResult>
   /**
+   * On SQLite, makes one transaction of the sends and the other writes to the node's storage that
+   * `start` begins before it returns.
+   * @internal
+   */
+  together<T>(start: () => T): T
+  /**
    * Returns why such a message would be refused now for its content or for lack of room.
    * @internal
    */

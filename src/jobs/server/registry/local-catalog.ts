@@ -161,8 +161,9 @@ export class LocalCatalog implements QueueCatalog {
   remove(name: string): boolean {
     const queue = this.get(name)
     if (queue === undefined) return false
+    this.#definitions?.remove(name)
     this.#schedules.removeAll(name)
-    this.open.remove(queue, () => this.end(queue))
+    this.open.remove(queue, () => this.open.end(queue))
     return true
   }
 
@@ -171,14 +172,13 @@ export class LocalCatalog implements QueueCatalog {
   route(name: string, { guarantee: given, pattern, share }: RouteInit): boolean {
     const guarantee = checkGuarantee(name, given ?? 'at_least_once')
     if (this.open.get(name) === undefined) return false
-    this.open.routes.add(name, { pattern, guarantee, share })
-    this.#storeRoutes(name)
+    this.#changeRoutes(name, () => this.open.routes.add(name, { pattern, guarantee, share }))
     return true
   }
 
   unroute(name: string, pattern: string): boolean {
-    const wasThere = this.open.routes.remove(pattern, name)
-    if (wasThere) this.#storeRoutes(name)
+    const wasThere = this.open.routes.of(name).some((route) => route.pattern === pattern)
+    if (wasThere) this.#changeRoutes(name, () => this.open.routes.remove(pattern, name))
     return wasThere
   }
 
@@ -280,9 +280,11 @@ export class LocalCatalog implements QueueCatalog {
   /** Adds the topic routes and schedules that the queue does not have yet. */
   addSources(name: string, sources: QueueSources): void {
     const known = new Set(this.open.routes.of(name).map(({ pattern }) => pattern))
-    for (const route of sources.routes)
-      if (!known.has(route.pattern)) this.open.routes.add(name, route)
-    if (sources.routes.length > 0) this.#storeRoutes(name)
+    const missing = sources.routes.filter(({ pattern }) => !known.has(pattern))
+    if (sources.routes.length > 0)
+      this.#changeRoutes(name, () => {
+        for (const route of missing) this.open.routes.add(name, route)
+      })
     this.#schedules.adopt(
       name,
       sources.schedules.map((one) => this.#salted(one)),
@@ -335,7 +337,17 @@ export class LocalCatalog implements QueueCatalog {
     for (const route of definitions.routesOf(name)) this.open.routes.add(name, route)
   }
 
-  #storeRoutes(name: string): void {
-    this.#definitions?.setRoutes(name, this.open.routes.of(name))
+  /** A change that cannot be stored is undone, so that its repetition is not taken for done. */
+  #changeRoutes(name: string, change: () => void): void {
+    const { routes } = this.open
+    const before = routes.of(name)
+    change()
+    try {
+      this.#definitions?.setRoutes(name, routes.of(name))
+    } catch (error) {
+      routes.removeAll(name)
+      for (const route of before) routes.add(name, route)
+      throw error
+    }
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import type { LogScope } from '../../../core/base/index.ts'
-import { readIntact } from '../../../core/storage/index.ts'
+import { type KeyValueStore, readIntact } from '../../../core/storage/index.ts'
 import type { LocalQueueStorage, StoredQueue } from '../../storage/index.ts'
 import type { QueueConfig, QueueMessageGuarantee, RouteShare } from '../../wire/index.ts'
 import { JOBS } from '../engines/local/jobs/job-records.ts'
@@ -25,6 +25,8 @@ const SCHEDULES = 'queue.schedules'
  * their definitions. A name is removed when its definition is written.
  */
 const ENCRYPTION_REQUIRED = 'queue.encryption_required'
+/** The namespaces whose keys are names of queues. */
+const OF_QUEUE = [ROUTES, SHARES, SCHEDULES, PAUSED, FIRST_CONFIG, ENCRYPTION_REQUIRED]
 
 /** The topic routes and schedules that feed a queue. */
 export interface QueueSources {
@@ -46,19 +48,22 @@ export class QueueDefinitions {
   }
 
   add(name: string, config: QueueConfig): void {
-    this.#store.queues.define(name, JSON.stringify({ ...config, ...storedLimits(name, config) }))
-    this.#unlist(name)
+    this.#store.together(({ keys, queues }) => {
+      queues.define(name, JSON.stringify({ ...config, ...storedLimits(name, config) }))
+      if (this.#encryptionRequired.has(name)) keys.remove(ENCRYPTION_REQUIRED, name)
+    })
+    this.#encryptionRequired.delete(name)
   }
 
   /** Removes a queue with its messages and jobs. */
   remove(name: string): void {
     const jobs = this.#store.keys.list(JOBS, `${name}\n`, 0)
-    const removals = jobs.map(({ key }) => ['pair', JOBS, key, null] as const)
-    if (removals.length > 0) this.#store.queues.change(name, removals)
-    this.#store.queues.drop(name)
-    this.#unlist(name)
-    for (const namespace of [ROUTES, SHARES, SCHEDULES, PAUSED, FIRST_CONFIG])
-      this.#store.keys.remove(namespace, name)
+    this.#store.together(({ keys, queues }) => {
+      queues.drop(name)
+      for (const { key } of jobs) keys.remove(JOBS, key)
+      for (const namespace of OF_QUEUE) keys.remove(namespace, name)
+    })
+    this.#encryptionRequired.delete(name)
   }
 
   /** Returns the options as they are stored, possibly by another release. */
@@ -87,8 +92,10 @@ export class QueueDefinitions {
   setRoutes(name: string, routes: readonly TopicRoute[]): void {
     const guarantees = routes.map(({ guarantee, pattern }) => [pattern, guarantee])
     const shares = routes.flatMap(({ pattern, share }) => (share ? [[pattern, share]] : []))
-    this.#write(ROUTES, name, Object.fromEntries(guarantees), routes.length > 0)
-    this.#write(SHARES, name, Object.fromEntries(shares), shares.length > 0)
+    this.#store.together(({ keys }) => {
+      write(keys, ROUTES, name, routes.length > 0 && Object.fromEntries(guarantees))
+      write(keys, SHARES, name, shares.length > 0 && Object.fromEntries(shares))
+    })
   }
 
   schedulesOf(name: string): readonly StoredSchedule[] {
@@ -104,13 +111,7 @@ export class QueueDefinitions {
   }
 
   setSchedules(name: string, schedules: readonly StoredSchedule[]): void {
-    this.#write(SCHEDULES, name, schedules, schedules.length > 0)
-  }
-
-  #unlist(name: string): void {
-    if (!this.#encryptionRequired.has(name)) return
-    this.#store.keys.remove(ENCRYPTION_REQUIRED, name)
-    this.#encryptionRequired.delete(name)
+    write(this.#store.keys, SCHEDULES, name, schedules.length > 0 && schedules)
   }
 
   #read<T>(namespace: string, name: string, what: string): T | undefined {
@@ -120,9 +121,10 @@ export class QueueDefinitions {
   #parsed<T>(what: string, text: string | undefined): T | undefined {
     return text === undefined ? undefined : readIntact(this.#log, what, () => JSON.parse(text) as T)
   }
+}
 
-  #write(namespace: string, name: string, value: unknown, isKept: boolean): void {
-    if (isKept) this.#store.keys.put(namespace, name, JSON.stringify(value), null)
-    else this.#store.keys.remove(namespace, name)
-  }
+/** Stores a value, or removes the key if it is false. */
+function write(keys: KeyValueStore, namespace: string, name: string, value: object | false): void {
+  if (value) keys.put(namespace, name, JSON.stringify(value), null)
+  else keys.remove(namespace, name)
 }

@@ -10,6 +10,7 @@ import {
   LETTERS_AT_ONCE,
   type LetterKeys,
   type LetterQuery,
+  type NewLetter,
   type NewMessage,
   type ParkedMessage,
   type PreviousMessage,
@@ -273,6 +274,13 @@ export class MemoryQueues implements QueueStore {
 
   missingLetters(queue: string, ids: readonly number[]): readonly number[] {
     return ids.filter((id) => !this.#data.get(queue)?.letters.has(id))
+  }
+
+  addLetter(queue: string, { body, letter, sentMs }: NewLetter): number {
+    const id = idAfter(this.#lastId, sentMs)
+    this.#find(queue).letters.set(id, { id, death: id, letter, body })
+    this.#lastId = id
+    return id
   }
 
   revive(queue: string, id: number, message: Omit<NewMessage, 'body'>): Added | undefined {

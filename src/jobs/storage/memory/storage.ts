@@ -6,7 +6,8 @@
 import { storageClosed } from '../../../core/storage/errors.ts'
 import { createKeyValueMap, type KeyValueData } from '../../../core/storage/memory/key-values.ts'
 import { createLogMap, type LogData } from '../../../core/storage/memory/logs.ts'
-import { answerOf, askedStores, type Call, calledStores } from '../calls.ts'
+import { answerOf, askedStores, type Call, calledStores, callsIn } from '../calls.ts'
+import { ChangeFence } from '../change-fence.ts'
 import type { LocalQueueStorage, Stores } from '../queue-storage.ts'
 import { type JobData, MemoryJobs } from './jobs.ts'
 import { MemoryQueues, type QueueData } from './queues.ts'
@@ -38,11 +39,20 @@ export function openMemoryStorage(
     logs: createLogMap(data.logs),
     queues: new MemoryQueues(data.queues, keys, jobs),
   }
+  const fence = new ChangeFence()
   let isClosed = false
 
   function call(call: Call): unknown {
     if (isClosed) throw storageClosed()
-    check(call)
+    const refusal = fence.refusalOf(call)
+    if (refusal !== undefined) throw refusal
+    try {
+      for (const one of callsIn(call)) check(one)
+    } catch (error) {
+      fence.failed(call, error)
+      throw error
+    }
+    fence.succeeded(call)
     return answerOf(stores, call)
   }
 

@@ -39,6 +39,7 @@ import {
 import { backfillJobTags, jobTagRanges } from './job-tag-backfill.ts'
 import { LETTER_KEY_TABLE } from './letter-index.ts'
 import { RowSweep } from './row-sweep.ts'
+import { storedMs } from './stored-ms.ts'
 
 /**
  * Matches a job that pruning has set aside because of a hold or a failure. It is out of the count
@@ -408,9 +409,16 @@ export class SqliteJobTables implements JobTable {
   #setRow(queue: number, job: JobRow): void {
     const { error, id, key, progress } = job
     this.#sql.write.run(
-      ...[queue, id, job.state, Number(hasEnded(job)), job.submittedMs, job.sinceMs],
+      ...[
+        queue,
+        id,
+        job.state,
+        Number(hasEnded(job)),
+        storedMs(job.submittedMs),
+        storedMs(job.sinceMs),
+      ],
       ...[key === null ? null : JSON.stringify(key), job.traceId, job.attempts, job.row],
-      job.wakeMs,
+      storedMs(job.wakeMs),
       ...[Number(job.isUnhandled), job.cause, error === null ? null : JSON.stringify(error)],
       ...[job.progressCount, progress.length === 0 ? null : JSON.stringify(progress), job.result],
     )

@@ -17,6 +17,7 @@ import {
   type LetterKeys,
   type LetterQuery,
   type MessagePosition,
+  type NewLetter,
   type NewMessage,
   type ParkedMessage,
   type PreviousMessage,
@@ -35,6 +36,7 @@ import { LetterIndex } from './letter-index.ts'
 import { MessageTags } from './message-tags.ts'
 import { ParkedIndex } from './parked-index.ts'
 import { ReplaceKeys } from './replace-keys.ts'
+import { storedMs } from './stored-ms.ts'
 
 interface Served {
   readonly number: number
@@ -345,13 +347,14 @@ export class SqliteQueueTables implements QueueStore {
         at = this.#removeRange(changes, at)
         continue
       }
-      if (change[0] === 'note') this.#sql.note.run(change[1], number, change[2], change[3], 1)
+      if (change[0] === 'note')
+        this.#sql.note.run(change[1], number, change[2], storedMs(change[3]), 1)
       else if (change[0] === 'bury') this.#bury(number, change[1], change[2])
       else if (change[0] === 'pair') this.#setPair(change[1], change[2], change[3])
       else if (change[0] === 'forget') this.#sql.exhume.get(change[1])
       else if (change[0] === 'keepForJob') this.jobs.keepMessage(change[1])
       else if (change[0] === 'addFingerprint')
-        this.#sql.addFingerprint.run(number, change[1].endsMs, change[1].text)
+        this.#sql.addFingerprint.run(number, storedMs(change[1].endsMs), change[1].text)
       else if (change[0] === 'dropFingerprints')
         this.#sql.dropFingerprints.run(number, JSON.stringify(change[1]))
       else this.jobs.change(number, change)
@@ -404,6 +407,12 @@ export class SqliteQueueTables implements QueueStore {
 
   missingLetters(_queue: string, ids: readonly number[]): readonly number[] {
     return this.#letters.missing(ids)
+  }
+
+  addLetter(queue: string, { body, letter, sentMs }: NewLetter): number {
+    const id = this.#nextId(sentMs)
+    this.#sql.bury.run(id, this.#find(queue).number, id, letter, body)
+    return id
   }
 
   revive(queue: string, id: number, message: Omit<NewMessage, 'body'>): Added | undefined {

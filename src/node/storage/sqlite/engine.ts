@@ -15,7 +15,12 @@ import { createLogTable } from '../../../core/storage/sqlite/log-table.ts'
 import { Scrubber } from '../../../core/storage/sqlite/scrub/scrubber.ts'
 import { useRollbackJournal } from '../../../core/storage/sqlite/scrub/temporary-log.ts'
 import { createSizeLimit } from '../../../core/storage/sqlite/size-limit.ts'
-import { CORRUPT, primaryCode, storageError } from '../../../core/storage/sqlite/sqlite-error.ts'
+import {
+  CORRUPT,
+  FULL,
+  primaryCode,
+  storageError,
+} from '../../../core/storage/sqlite/sqlite-error.ts'
 import { keepWal, walDamage } from '../../../core/storage/sqlite/wal-damage.ts'
 import { syncLog, WriteBack } from '../../../core/storage/sqlite/write-back.ts'
 import type {
@@ -25,6 +30,7 @@ import type {
   Synchronous,
 } from '../../../core/storage/storage.ts'
 import { answerOf, type Call } from '../../../jobs/storage/calls.ts'
+import { ChangeFence } from '../../../jobs/storage/change-fence.ts'
 import type { Stores } from '../../../jobs/storage/queue-storage.ts'
 import type { NewMessage, QueueChange } from '../../../jobs/storage/queue-store.ts'
 import { SqliteQueueTables } from '../../../jobs/storage/sqlite/queue-tables.ts'
@@ -113,6 +119,9 @@ const LIGHT: ReadonlySet<string> = new Set([
   'openParts',
 ])
 
+/** These changes need only a few bytes for each message, and let consumers drain a full file. */
+const SETTLING: ReadonlySet<QueueChange[0]> = new Set(['note', 'remove', 'bury', 'forget'])
+
 function isFull(answer: EngineAnswer): boolean {
   const error = 'error' in answer ? answer.error : undefined
   return error instanceof StorageError && error.code === 'storage_full'
@@ -154,6 +163,7 @@ export function openEngine(options: SqliteOptions) {
   const { synchronous, writeAheadLog } = options
   const { close, path, remarks, tables, undo } = openFile(options)
   const { begin, commit, db, limit, queues, stores, writeBack } = tables
+  const fence = new ChangeFence()
   const isWaiting = synchronous === 'FULL' || synchronous === 'EXTRA'
 
   /**
@@ -214,21 +224,44 @@ export function openEngine(options: SqliteOptions) {
   }
 
   /**
+   * A queue's changes are stored in their order, so those that free space may come after one that
+   * needs some. In a full file, they therefore get a second attempt, in which only their sum
+   * counts.
+   */
+  function commitAll(calls: readonly Call[]): EngineAnswer[] {
+    const limited = () => limit.within(() => answersOf(calls))
+    try {
+      return transact(limited)
+    } catch (error) {
+      const [, method, , changes] = calls[0] as Call
+      if (calls.length > 1 || method !== 'change' || primaryCode(error) !== FULL) throw error
+      const isUnlimited = (changes as readonly QueueChange[]).every(([what]) => SETTLING.has(what))
+      return limit.borrowing(() => transact(isUnlimited ? () => answersOf(calls) : limited))
+    }
+  }
+
+  /**
    * Runs a group of calls as one transaction. The result for a failed call is the error that it
    * threw.
    */
   function run(calls: readonly Call[]): EngineAnswer[] {
+    const [first] = calls as [Call]
+    if (calls.some((call) => fence.refusalOf(call) !== undefined))
+      return calls.length > 1 ? apart(calls) : [{ error: fence.refusalOf(first) }]
     const mayWait = isWaiting && writeAheadLog && calls.every(isLight)
     if (mayWait) db.exec('PRAGMA synchronous = NORMAL')
     try {
       limit.refresh()
-      const answers = transact(() => answersOf(calls))
+      const answers = commitAll(calls)
+      for (const call of calls) fence.succeeded(call)
       writeBack?.committed(calls)
       return answers
     } catch (error) {
       if (calls.length > 1) return apart(calls)
       if (primaryCode(error) === CORRUPT) noteDamage(path)
-      return [{ error: storageError(error, path) }]
+      const failure = storageError(error, path)
+      fence.failed(first, failure)
+      return [{ error: failure }]
     } finally {
       if (mayWait) db.exec(`PRAGMA synchronous = ${synchronous}`)
     }

@@ -17,7 +17,7 @@ describe('calls to the SQLite thread', () => {
     const ask = group.ask.bind(group)
     port2.postMessage(packAnswers([{ value: { path: 'path', remarks: [] } }]))
     await group.opened
-    const patient: Call = ['queues', 'change', 'jobs', [['remove', 1]], true]
+    const patient: Call = ['queues', 'change', 'jobs', [['remove', 1]], 'lingering']
     const urgent: Call = [
       'queues',
       'add',

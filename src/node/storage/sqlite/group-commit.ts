@@ -3,15 +3,15 @@
  * running share the next one, which makes them an order of magnitude faster. Each call resolves
  * when its transaction commits.
  *
- * Callers rely on this guarantee: calls made in one callback and its microtasks share a
- * transaction, unless one of them blocks or fails.
+ * Calls made in one callback and its microtasks share a transaction, unless one of them blocks or
+ * fails. Writes that must also fail as one use `together`.
  */
 
 import { type MessagePort, receiveMessageOnPort, type Worker } from 'node:worker_threads'
 import { afterMicrotasks } from '../../../core/storage/after-microtasks.ts'
 import { errorOf, StorageError, storageClosed } from '../../../core/storage/errors.ts'
 import type { Outcome } from '../../../core/storage/storage.ts'
-import type { Call } from '../../../jobs/storage/calls.ts'
+import { type Call, callsIn } from '../../../jobs/storage/calls.ts'
 import type { OpenedFile } from './engine.ts'
 import { type Packed, type PostedAnswer, packCalls, unpackAnswers } from './packing.ts'
 import type { Posted } from './worker.ts'
@@ -235,6 +235,7 @@ export class GroupCommit {
   #refusalOf(bytes: number): unknown {
     if (
       this.#end !== undefined ||
+      bytes === 0 ||
       this.#waiting.length === 0 ||
       this.#waitingBytes + bytes <= WAITING_BYTES_MAX
     )
@@ -278,10 +279,13 @@ export class GroupCommit {
 }
 
 function mayWait(asked: Pending['asked']): boolean {
-  return typeof asked !== 'string' && asked[1] === 'change' && asked[4] === true
+  return typeof asked !== 'string' && asked[1] === 'change' && asked[4] === 'lingering'
 }
 
 function bytesOf(asked: Pending['asked']): number {
-  if (typeof asked === 'string' || asked[1] !== 'add') return 0
-  return (asked[3] as { readonly body: string }).body.length
+  if (typeof asked === 'string') return 0
+  let bytes = 0
+  for (const call of callsIn(asked))
+    if (call[1] === 'add') bytes += (call[3] as { readonly body: string }).body.length
+  return bytes
 }

@@ -26,9 +26,10 @@ export function packCalls(calls: readonly Call[]): Packed {
   const packed: unknown[] = []
   let current: unknown
   for (const call of calls) {
-    const [, method, queue, given] = call
+    const [, method, queue, given, mode] = call
     const isAdd = method === 'add' && isFrequent(given as NewMessage)
-    if (!isAdd && !(method === 'change' && (given as readonly QueueChange[]).every(isRemoval))) {
+    const isChange = method === 'change' && mode !== 'resuming'
+    if (!isAdd && !(isChange && (given as readonly QueueChange[]).every(isRemoval))) {
       packed.push(ANYTHING, call)
       continue
     }

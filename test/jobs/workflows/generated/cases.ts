@@ -1,5 +1,6 @@
 /** A case is a few programs that run at the same time, and a schedule of faults. */
 import { createSeededRandom, type Random } from '../../../../src/core/base/index.ts'
+import type { DiskFailure } from '../../../node/storage/failing-disk.ts'
 import type { Feature } from './features.ts'
 import { type Grammar, type Part, PartWriter, pick, SIGNALS, smallerParts } from './programs.ts'
 import { printProgram } from './source.ts'
@@ -49,15 +50,32 @@ export interface Fault {
    * `roll` replaces one worker, and `remove` replaces all with release 3. `stragglers` delays
    * requests of a worker, and `stall` delays statements on their way to PostgreSQL.
    */
-  readonly kind: (typeof FAULTS)[number] | 'merge' | 'roll' | 'remove' | 'stragglers' | 'stall'
+  readonly kind:
+    | (typeof FAULTS)[number]
+    | 'merge'
+    | 'roll'
+    | 'remove'
+    | 'stragglers'
+    | 'stall'
+    | 'disk'
   readonly atMs: number
   /** The worker or the node that it concerns. */
   readonly index: number
   /** A pattern for the name of the function, or for the statement, that is delayed. */
   readonly fun?: string
   readonly release?: number
-  /** Whether the workers that are replaced die in the middle of their steps. */
+  /**
+   * Whether the workers that are replaced die in the middle of their steps, or the node is killed.
+   */
   readonly kills?: boolean
+  readonly disk?: DiskFault
+}
+
+export interface DiskFault extends DiskFailure {
+  /** For how long the disk fails after its first failure. */
+  readonly forMs: number
+  /** For how long the disk then works again before the node ends. With 0, it fails to the end. */
+  readonly repairedMs: number
 }
 
 export interface Case {
@@ -199,6 +217,9 @@ export function printCase({ faults, features, limit, programs, seed }: Case): st
       ),
     ]
   })
-  const origin = `--seeds ${seed} --features ${features.join(',') || 'none'}`
+  const options = faults.some(({ disk }) => disk)
+    ? '--storage failing-disk'
+    : `--features ${features.join(',') || 'none'}`
+  const origin = `--seeds ${seed} ${options}`
   return [...lines, `// From ${origin}, faults: ${JSON.stringify(faults)}`].join('\n')
 }

@@ -6,7 +6,8 @@
  *
  *   --features A,B   Each case has exactly these features of features.ts, or `none`.
  *   --mix A,B        These features take turns as they do in the tests.
- *   --storage NAME   The cases run in real time, on `sqlite` or `postgres`.
+ *   --storage NAME   The cases run in real time, on `sqlite` or `postgres`. With `failing-disk`,
+ *                    they are those of failing-writes.ts, which choose their own features.
  *   --browser        The workers run the bundle for browsers, without an async context.
  *   --rule TEXT      Only the first violation of this rule is shrunk, and not that of each rule.
  *   --no-shrink      Nothing is shrunk.
@@ -14,6 +15,7 @@
 import { parseArgs } from 'node:util'
 import { withBrowserWorkers } from './browser-workers.ts'
 import { type Case, generateCase, printCase, smallerCases } from './cases.ts'
+import { generateDiskCase, onFailingDisk } from './failing-writes.ts'
 import { FEATURES, type Feature, featuresOf } from './features.ts'
 import { runCase } from './trial.ts'
 import type { Violation } from './violation.ts'
@@ -23,17 +25,16 @@ import { inPostgres, inSqlite, type OpenWorld, simulated } from './worlds.ts'
 export const CASE_SIZE = 20
 const SHRINK_TRIES = 300
 
+export function checkSeed(open: OpenWorld, seed: number, programs = CASE_SIZE): Promise<void> {
+  return checkCase(open, generateCase(seed, programs, { features: featuresOf(seed) }))
+}
+
 /** @throws {Error} With the smallest program that it can find for the first violation. */
-export async function checkSeed(
-  open: OpenWorld,
-  seed: number,
-  programs = CASE_SIZE,
-): Promise<void> {
-  const given = generateCase(seed, programs, { features: featuresOf(seed) })
+export async function checkCase(open: OpenWorld, given: Case): Promise<void> {
   const [violation] = await runCase(open, given)
   if (violation === undefined) return
   // On a real storage, shrinking takes minutes, and may outlast the test's time limit.
-  console.log(`Shrinking the case of seed ${seed}, which has failed: ${violation.message}`)
+  console.log(`Shrinking the case of seed ${given.seed}, which has failed: ${violation.message}`)
   throw new Error(await shrink(open, given, violation))
 }
 
@@ -62,10 +63,14 @@ function parseFeatures(text: string): readonly Feature[] {
 }
 
 async function openStorage(storage: string): Promise<{ open: OpenWorld } & AsyncDisposable> {
-  const open = new Map(Object.entries({ simulated, sqlite: inSqlite })).get(storage)
+  const open = new Map(
+    Object.entries({ simulated, sqlite: inSqlite, 'failing-disk': onFailingDisk }),
+  ).get(storage)
   if (open !== undefined) return { open, async [Symbol.asyncDispose]() {} }
   if (storage !== 'postgres')
-    throw new Error(`there is no storage '${storage}': choose simulated, sqlite or postgres`)
+    throw new Error(
+      `there is no storage '${storage}': choose simulated, sqlite, failing-disk or postgres`,
+    )
   const { createPostgresServer } = await import('../../../node/storage/postgres-server.ts')
   const server = await createPostgresServer()
   await server.start()
@@ -91,19 +96,27 @@ if (import.meta.main) {
   await using storage = await openStorage(values.storage)
   const open = values.browser ? await withBrowserWorkers(storage.open) : storage.open
   const counts = new Map<string, number>()
+  let [programs, failed] = [0, 0]
   for (let seed = from; seed <= to; seed++) {
     const features = exact ?? featuresOf(seed, mix)
-    const given = generateCase(seed, CASE_SIZE, { features })
-    for (const violation of await runCase(open, given)) {
+    const given =
+      open === onFailingDisk ? generateDiskCase(seed) : generateCase(seed, CASE_SIZE, { features })
+    const violations = await runCase(open, given)
+    programs += given.programs.length
+    failed += Number(violations.length > 0)
+    for (const violation of violations) {
       const { message, rule } = violation
       const count = (counts.get(rule) ?? 0) + 1
       counts.set(rule, count)
       const kinds = new Set(given.faults.map(({ kind }) => kind))
       if (count === 1 && values.shrink && rule === (values.rule ?? rule))
         console.log(`\n${await shrink(open, given, violation)}\n`)
-      else console.log(`seed ${seed} (${features}; ${[...kinds]}): ${message}`)
+      else console.log(`seed ${seed} (${given.features}; ${[...kinds]}): ${message}`)
     }
   }
-  console.log(`${(to - from + 1) * CASE_SIZE} programs`, Object.fromEntries(counts))
+  console.log(
+    `${programs} programs, and ${failed} of ${to - from + 1} cases failed`,
+    Object.fromEntries(counts),
+  )
   process.exitCode = Number(counts.size > 0)
 }

@@ -1,6 +1,6 @@
 /** The workers of a case, and the faults and deploys that they go through. */
 
-import type { Case, Fault } from './cases.ts'
+import type { Case, DiskFault, Fault } from './cases.ts'
 import { HookWatch } from './hook-watch.ts'
 import { TRUSTED_MS } from './judge.ts'
 import type { Attempt, Observations, RunObservations } from './observations.ts'
@@ -109,6 +109,14 @@ export class Fleet {
       case 'restart':
         await this.#world.restart(index)
         return this.#restarts.push({ fromMs: nowMs, untilMs: this.#world.env.clock.monotonic() })
+      case 'disk':
+        // The runs are judged meanwhile, and a step whose record has failed may run again at once.
+        this.#restarts.push({ fromMs: nowMs, untilMs: Number.POSITIVE_INFINITY })
+        await this.#world.failDisk?.(fault.disk as DiskFault, kills === true)
+        return this.#restarts.splice(-1, 1, {
+          fromMs: nowMs,
+          untilMs: this.#world.env.clock.monotonic(),
+        })
       case 'merge':
         return this.#world.meet()
       case 'late':

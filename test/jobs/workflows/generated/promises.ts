@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { JobStatus, RunHandle } from '../../../../src/index.ts'
+import type { SignalRecord } from '../../../../src/jobs/wire/index.ts'
 import { comparable } from './judge.ts'
 import { chunkOf, type Observations, type RunObservations } from './observations.ts'
 import type { Part } from './programs.ts'
@@ -17,6 +18,17 @@ export function checkAnswers(part: Part, status: JobStatus, seen: RunObservation
     (value) => value.startsWith('event-') && !events.includes(value),
   )
   if (lost.length > 0) throw new Violation('accepted signal lost', `${lost} after ${events}`)
+}
+
+/**
+ * A signal counts as accepted also if it was rejected at first, and its repetition was confirmed.
+ * @throws {Violation} If the run's history lacks an accepted signal, or has it twice.
+ */
+export function checkSignals(accepted: readonly string[], stored: readonly SignalRecord[]): void {
+  for (const id of accepted) {
+    const { length } = stored.filter(({ value }) => value === id)
+    if (length !== 1) throw new Violation('accepted signal lost', `${id} is stored ${length} times`)
+  }
 }
 
 /** What the caller of a request has got. */

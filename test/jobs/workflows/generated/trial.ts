@@ -14,7 +14,14 @@ import { Judge } from './judge.ts'
 import { type Attempt, noteFirst, Observations } from './observations.ts'
 import { descendantsIn, placeOf } from './places.ts'
 import { type Child, EVENT, REQUEST, type Work } from './programs.ts'
-import { checkAnswers, checkOutput, checkReply, type Reply, slotViolations } from './promises.ts'
+import {
+  checkAnswers,
+  checkOutput,
+  checkReply,
+  checkSignals,
+  type Reply,
+  slotViolations,
+} from './promises.ts'
 import { type Input, inputOfChild } from './source.ts'
 import { Violation } from './violation.ts'
 import { perform, VISIBILITY_SECONDS, WORKFLOW } from './workers.ts'
@@ -263,11 +270,13 @@ class Trial {
     const mayHaveLost = (attempt: Attempt) => this.#fleet.mayHaveLost(seen, attempt)
     for (let [known, latest, quietMs] = ['', 0, 0]; ;) {
       const status = await this.#persist(() => this.#statusOf(run))
+      const accepted = [...seen.signalledMs.keys()]
       const history = await this.#persist(() => this.#historyOf(run, status))
       const { generation, records } = history
       if (generation < latest)
         throw new Violation('generation came back', `${generation} follows ${latest}`)
       latest = generation
+      if (this.#world.failDisk && generation === 0) checkSignals(accepted, history.signals)
       const { isRemoved } = this.#fleet
       const judge = new Judge({ ...program, ...history, status, seen, isRemoved, mayHaveLost })
       judge.checkAttempts()

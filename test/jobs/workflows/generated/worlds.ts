@@ -11,6 +11,7 @@ import {
 } from '../../../../src/index.ts'
 import { createTestFabric } from '../../../../src/testing.ts'
 import { freePorts } from '../../../../src/tools/testing/index.ts'
+import type { DiskFault } from './cases.ts'
 import { StallingProxy } from './stalling-proxy.ts'
 
 export interface World {
@@ -25,6 +26,8 @@ export interface World {
   restart(index: number): Promise<void>
   /** Resolves when the node runs again. */
   freeze?(index: number, ms: number): Promise<void>
+  /** Makes writes fail, and ends the node. It resolves when the node runs again. */
+  failDisk?(fault: DiskFault, kills: boolean): Promise<void>
   meet(): Promise<void>
   /** Makes some statements that match reach the database after their repetition. */
   stall?(statements: RegExp): void

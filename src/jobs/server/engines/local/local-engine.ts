@@ -58,6 +58,7 @@ export class LocalEngine implements QueueEngine {
   readonly erasure: LocalErasure
   readonly followers: FollowerStore
   readonly shared = undefined
+  readonly together: QueueEngine['together']
   readonly isDurable: boolean
   readonly hasPast: boolean
 
@@ -96,6 +97,7 @@ export class LocalEngine implements QueueEngine {
       place,
       backlog: store?.backlog,
     })
+    this.together = place?.storage.queues.together
     this.isDurable = place !== undefined
     this.hasPast = (place?.messages ?? 0) > 0
     store?.onFetched((message) => replacements.returned(message))

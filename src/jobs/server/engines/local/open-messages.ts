@@ -68,7 +68,7 @@ function groupBlocked({ jobs, name }: LocalQueueState): OpenGroup[] {
 
 async function groupSuspended({ jobs, journal, name }: LocalQueueState): Promise<OpenGroup[]> {
   if (jobs.suspended === 0) return []
-  await journal?.flushed()
+  await journal?.settled()
   const found = await jobs.archive.table.groupSuspended(name, EXAMINED_MAX / 2)
   const groups = found.map((group): OpenGroup => {
     const { count, id, sinceMs } = group

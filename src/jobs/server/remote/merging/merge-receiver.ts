@@ -76,7 +76,7 @@ export class MergeReceiver {
     if (queue === undefined || moves === undefined) return 'no_queue'
     if (moves.isLeaving || claims.idOf(name) === undefined) return 'not_here'
     if (request.kind === 'messages') {
-      await this.#take(moves, source, request.messages, payloads)
+      await this.#take(queue, moves, source, request.messages, payloads)
       return 'done'
     }
     if (request.kind === 'keys') {
@@ -120,6 +120,7 @@ export class MergeReceiver {
   }
 
   async #take(
+    queue: Queue,
     moves: MessageTransfer,
     source: string,
     messages: readonly MovedMessage[],
@@ -133,26 +134,14 @@ export class MergeReceiver {
     })
     const alive = arriving.filter(({ letter }) => letter === undefined)
     const numbers = alive.map(({ number }) => number)
-    // Start both writes in the same tick, so that they share a transaction.
-    const storing = moves.takeOver(
-      alive.map(({ message }) => message),
-      new Set(alive.flatMap(({ message, wasTried }) => (wasTried ? message.message_id : []))),
-    )
-    const noting = taken.note(source, numbers)
-    try {
-      await Promise.all([storing, noting])
-    } catch (error) {
-      // Messages stored despite the error are deduplicated by id on the retry.
-      await Promise.allSettled([storing, noting])
-      await taken.remove(source, numbers)
-      throw error
-    }
-    for (const { letter, message, number } of arriving) {
-      if (letter === undefined) continue
-      const storing = moves.takeOverLetter({ ...letter, message })
-      await taken.note(source, [number])
-      await storing
-    }
+    const tried = alive.flatMap(({ message, wasTried }) => (wasTried ? message.message_id : []))
+    const store = (write: () => Promise<void>, stored: readonly number[]): Promise<void> =>
+      queue.together(() => taken.note(source, stored, write()))
+    const all = alive.map(({ message }) => message)
+    await store(() => moves.takeOver(all, new Set(tried)), numbers)
+    for (const { letter, message, number } of arriving)
+      if (letter !== undefined)
+        await store(() => moves.takeOverLetter({ ...letter, message }), [number])
   }
 }
 

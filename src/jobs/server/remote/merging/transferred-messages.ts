@@ -1,6 +1,6 @@
 /**
  * Records which messages of merged queues this node has received. Each record is written in the
- * same tick as its message, and so in the same transaction: either both are stored or neither is.
+ * same transaction as its message: either both are stored or neither is.
  */
 import type { Env } from '../../../../core/base/index.ts'
 import type { NodeStorage } from '../../../../core/storage/index.ts'
@@ -41,20 +41,25 @@ export class TransferredMessages {
   }
 
   /**
-   * Records received messages. It must be called in the same tick in which the messages are stored.
-   * Rejects with `StorageError` if the write fails.
+   * Records received messages. Rejects with `StorageError` if the write fails.
+   * @param storing The write of the messages, which has begun in the same `Queue.together`.
    */
-  async note(claim: string, numbers: readonly number[]): Promise<void> {
+  async note(claim: string, numbers: readonly number[], storing: Promise<void>): Promise<void> {
     const keys = this.#storage()?.keys
     const endsMs = this.#clock.wall() * 1000 + KEPT_MS
     const writing = numbers.map((number) => keys?.put(TAKEN, keyOf(claim, number), '', endsMs))
-    await Promise.all(writing)
+    try {
+      await Promise.all([storing, ...writing])
+    } catch (error) {
+      // The queue may have failed before it began its write. The retry skips what it has stored.
+      await this.#remove(claim, numbers)
+      throw error
+    }
     const known = await this.of(claim)
     for (const number of numbers) known.add(number)
   }
 
-  /** Removes the records of messages that could not be stored after all. */
-  async remove(claim: string, numbers: readonly number[]): Promise<void> {
+  async #remove(claim: string, numbers: readonly number[]): Promise<void> {
     const known = await this.of(claim)
     for (const number of numbers) known.delete(number)
     const keys = this.#storage()?.keys
@@ -66,7 +71,7 @@ export class TransferredMessages {
    */
   async forget(claim: string): Promise<void> {
     const numbers = [...(await this.of(claim))]
-    await this.remove(claim, numbers)
+    await this.#remove(claim, numbers)
     this.#known.delete(claim)
   }
 

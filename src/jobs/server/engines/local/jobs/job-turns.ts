@@ -77,8 +77,7 @@ export class JobTurns {
    */
   async parts(id: string, prefix: string, place = 0): Promise<readonly JobPart[]> {
     const { jobs, journal, name } = this.#state
-    await journal?.flushed()
-    journal?.checkJobSaved(id)
+    await journal?.flushed(id)
     const afterName = place === 0 ? '' : numberedPart(prefix, place - 1)
     return jobs.archive.table.jobParts(name, id, prefix, afterName)
   }

@@ -137,10 +137,12 @@ export class LocalJobs implements JobStore, JobMessages {
     const rows = await this.#rows(ids)
     await Promise.all(ids.filter((id) => this.#lacksWaits(id)).map((id) => this.blockedJob(id)))
     const reports = ids.map((id, at) => this.#report(id, rows[at]))
-    await this.#state.journal?.flushed()
+    const { journal } = this.#state
+    await journal?.settled()
     // A queued job is safe without its record, because its message is stored.
-    for (const { job_id: id } of reports)
-      if (!this.#records.queued.has(id)) this.#state.journal?.checkSaved(id, '')
+    for (const id of ids)
+      if (!this.#records.queued.has(id) && journal?.unsavedJob(id) !== undefined)
+        journal.checkSaved()
     return reports
   }
 
@@ -150,7 +152,7 @@ export class LocalJobs implements JobStore, JobMessages {
 
   recorded(id: string): Promise<void> | undefined {
     const { journal } = this.#state
-    return journal?.unsavedJob(id) === undefined ? undefined : journal.flushed()
+    return journal?.unsavedJob(id) === undefined ? undefined : journal.settled()
   }
 
   isNew(id: string): boolean {
@@ -261,6 +263,7 @@ export class LocalJobs implements JobStore, JobMessages {
       this.#state.tombstones.refusalOf(id, job.options)?.text ??
       this.#state.blockProblem(records.blocked.size, job)
     if (problem !== undefined) return { isNew: false, problem }
+    this.#state.journal?.checkSaved()
     const row = { key: keyOf(job.options), traceId: traceIdOf(job.options) }
     records.apply('block', newRow(id, 'unknown', records.nowMs()), {
       row,
@@ -347,7 +350,10 @@ export class LocalJobs implements JobStore, JobMessages {
   }
 
   async scan(scan: JobScan): Promise<ScannedJob[]> {
-    const jobs = await (await this.#table()).scanJobs(this.#state.name, scan)
+    const { journal, name } = this.#state
+    // Operators still get their lists from a full disk, but events and erasures act on tags.
+    await (scan.tags === undefined ? journal?.settled() : journal?.flushed())
+    const jobs = await this.#records.archive.table.scanJobs(name, scan)
     return jobs.map((job) => this.#withDelivery(job))
   }
 
@@ -366,7 +372,7 @@ export class LocalJobs implements JobStore, JobMessages {
     this.#endLost([id])
     this.#records.attempts.writeAll()
     const [[row], attempts, children, kept, wait, tags] = await Promise.all([
-      this.#table().then((table) => table.readJobs(name, [id])),
+      this.#table(id).then((table) => table.readJobs(name, [id])),
       this.parts(id, JOB_PARTS.attempt, ''),
       this.#part(id, JOB_PARTS.children),
       this.#part(id, JOB_PARTS.message),
@@ -420,11 +426,11 @@ export class LocalJobs implements JobStore, JobMessages {
     afterName: string,
     charactersMax?: number,
   ): Promise<readonly JobPart[]> {
-    return (await this.#table()).jobParts(this.#state.name, id, prefix, afterName, charactersMax)
+    return (await this.#table(id)).jobParts(this.#state.name, id, prefix, afterName, charactersMax)
   }
 
   async partSizes(id: string, prefix: string): Promise<readonly JobPartSize[]> {
-    return (await this.#table()).jobPartSizes(this.#state.name, id, prefix)
+    return (await this.#table(id)).jobPartSizes(this.#state.name, id, prefix)
   }
 
   async leaseFailure(): Promise<string | undefined> {
@@ -464,9 +470,9 @@ export class LocalJobs implements JobStore, JobMessages {
     }
   }
 
-  /** Returns the table once it has all changes so far. */
-  async #table() {
-    await this.#state.journal?.flushed()
+  /** Returns the table once it has all changes so far, or those of one job. */
+  async #table(id?: string) {
+    await this.#state.journal?.flushed(id)
     return this.#records.archive.table
   }
 

@@ -82,6 +82,7 @@ export class LocalSignals implements SignalStore {
       if (signal.start !== undefined && records.slots?.isCancelling(id))
         return { outcome: 'ending', state }
       if (count >= SIGNALS_MAX[origin]) return { outcome: 'full', state }
+      journal?.checkSaved()
       records.archive.writeParts(id, this.partsOf(signal, count))
       records.wake(job)
       records.signalled(id, count + 1)
@@ -143,6 +144,7 @@ export class LocalSignals implements SignalStore {
       if (!isSame || isRepeated || this.#isInUse(id)) return { isNew: false }
       const problem = this.#state.blockProblem(records.blocked.size, job)
       if (problem !== undefined) return { isNew: false, problem }
+      journal?.checkSaved()
       const isKept = copy !== undefined && storeKept(this.#state, id, copy)
       this.#clear(id, parts, { withDescendants: isKept || changesTags(ended?.job.tags, job) })
       ageSignalKeys(records.archive, id, keys)

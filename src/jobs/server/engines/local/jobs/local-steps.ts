@@ -224,7 +224,6 @@ export class LocalSteps implements StepStore {
       const after = await this.#childrenOf(id)
       // Appends take no turn, so nothing may be awaited between these reads and the write.
       journal?.writeNow()
-      journal?.checkJobSaved(id)
       const { archive } = records
       const [row, stored] = [records.getNow(id), messages.get(id)]
       if (turns.isMoving(row)) throw new JobMovingError(name, id)

@@ -2,16 +2,18 @@
  * Writes the state changes of a durable queue's messages to its store. All changes from one event
  * loop turn are written together.
  *
- * A recorded change is final. A failed write is retried, and until it succeeds, callers are warned
- * that the message may be redelivered.
+ * A recorded change is final, and the store gets the changes whole and in their order. When a write
+ * fails, the journal is *stalled*: that batch and all later ones are retried as one transaction,
+ * and none of them is confirmed meanwhile. A node that stops before then has lost only changes
+ * that it never confirmed. `ChangeFence` rejects the batches that were already on their way.
  */
-import type { Env } from '../../../../../core/base/index.ts'
+import type { Cancel, Env } from '../../../../../core/base/index.ts'
 import { logOncePer } from '../../../../../core/telemetry/index.ts'
 import { errorLine } from '../../../../../core/wire/index.ts'
 import type { JobRow, LocalQueueStorage, QueueChange } from '../../../../storage/index.ts'
 import type { DeadLetter } from '../../../../wire/index.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
-import { UnsavedPairs } from './unsaved-pairs.ts'
+import { type Batch, UnsavedChanges } from './unsaved-changes.ts'
 
 /**
  * The delay before a delivery is recorded. The record matters only if the handler crashes the node,
@@ -19,6 +21,8 @@ import { UnsavedPairs } from './unsaved-pairs.ts'
  */
 const DELIVERY_MS = 5
 const RETRY_MS = 1_000
+/** A stalled journal with more changes than this is retried only by its timer. */
+const RETRIED_ON_DEMAND_MAX = 1_000
 const LOG_INTERVAL_MS = 10_000
 
 /** Where the messages of a durable queue are stored. */
@@ -33,16 +37,24 @@ export interface QueuePlace {
   readonly nowMs: () => number
 }
 
+interface Stall {
+  /** Why the latest write has failed. */
+  readonly error: unknown
+  readonly cancelRetry: Cancel | undefined
+}
+
 export class Journal {
   readonly #env: Env
   readonly #queue: string
   readonly #storage: QueuePlace['storage']
   readonly #nowMs: () => number
   readonly #warnings: ReturnType<typeof logOncePer>
-  /** The changes that have been recorded but not written yet. */
-  #changes: QueueChange[] = []
-  readonly #pairs = new UnsavedPairs()
-  /** Resolves when `#changes` have been written. */
+  readonly #unsaved = new UnsavedChanges()
+  /** Set from a failed write until its retry has succeeded. */
+  #stall: Stall | undefined
+  /** Set while the store has a retry of the unsaved changes. */
+  #retrying: Promise<void> | undefined
+  /** Resolves when the changes of this turn have been written. */
   #writing: Promise<void> | undefined
   /** Resolves when the latest batch that was passed to the store has been written. */
   #passed: Promise<void> | undefined
@@ -51,13 +63,12 @@ export class Journal {
    * without waiting for other changes to share the transaction.
    */
   #isUrgent = false
-  /** The number of the batch that the store has and may delay, or 0 if there is none. */
-  #lingering = 0
-  #batches = 0
+  /** The batch that the store has and may delay. */
+  #lingering: Batch | undefined
   /** Recent deliveries. Each is recorded if its message is still in flight after `DELIVERY_MS`. */
   #delivered: StoredMessage[] = []
   #isClosed = false
-  readonly #write = (): Promise<void> => this.#writeAll()
+  readonly #write = (): Promise<void> => this.#writeRecent()
 
   constructor(env: Env, queue: string, { nowMs, storage }: QueuePlace) {
     this.#env = env
@@ -68,8 +79,7 @@ export class Journal {
   }
 
   record(change: QueueChange): void {
-    this.#changes.push(change)
-    this.#pairs.recorded(change)
+    this.#unsaved.add(change)
     void this.writtenSoon()
   }
 
@@ -113,16 +123,19 @@ export class Journal {
   }
 
   /**
-   * Like {@link written}, but also waits for changes that the store is already writing. It never
-   * rejects, because a failed write is retried.
+   * Waits for the writes that are under way, before a read that must see all changes. Rejects with
+   * `StorageError` while the journal is stalled.
+   * @param id If given, only unsaved changes of this job make it reject.
    */
-  async flushed(): Promise<void> {
-    // The store may be holding the passed changes back, and an urgent call takes them along.
-    if (this.#lingering > 0 && this.#writing === undefined) {
-      this.#lingering = 0
-      this.#storage.queues.change(this.#queue, []).catch(() => {})
-    }
-    await Promise.allSettled([this.#passed, this.#writing && this.written()])
+  async flushed(id?: string): Promise<void> {
+    await this.settled()
+    this.checkSaved(id)
+  }
+
+  /** Like {@link flushed}, for a read that may lag behind. It never rejects. */
+  async settled(): Promise<void> {
+    const isPending = this.#writing !== undefined || this.#lingering !== undefined
+    await Promise.allSettled([this.#passed, this.#retrying, isPending && this.written()])
   }
 
   /**
@@ -130,23 +143,17 @@ export class Journal {
    * written yet.
    */
   unsavedJob(id: string): JobRow | null | undefined {
-    const change = this.#pairs.latest(id, '')
-    return change?.[0] === 'job' ? change[3] : undefined
+    return this.#unsaved.rowOf(id)
   }
 
   /**
-   * @throws {StorageError} If the latest change to this key-value pair or job could not be written
-   *   yet.
+   * Callers also use it to refuse new work, which would pile up behind the failed write.
+   * @param id If given, only unsaved changes of this job or of its parts count.
+   * @throws {StorageError} If the journal is stalled.
    */
-  checkSaved(namespace: string, key: string): void {
-    const failure = this.#pairs.failureOf(namespace, key)
-    if (failure !== undefined) throw failure
-  }
-
-  /** @throws StorageError if any change of this job or of its parts could not be written yet */
-  checkJobSaved(id: string): void {
-    const failure = this.#pairs.failureWithin(id)
-    if (failure !== undefined) throw failure
+  checkSaved(id?: string): void {
+    if (this.#stall !== undefined && (id === undefined || this.#unsaved.concerns(id)))
+      throw this.#stall.error
   }
 
   /**
@@ -154,70 +161,103 @@ export class Journal {
    * @throws {StorageError} If the write fails.
    */
   writeNow(): void {
-    const batch = this.#changes
-    this.#changes = []
+    if (this.#unsaved.size === 0 && this.#stall === undefined) return
+    if (this.#retrying !== undefined) this.checkSaved()
+    const resumes = this.#stall !== undefined
+    const batch = resumes ? this.#unsaved.wholeBatch() : this.#unsaved.nextBatch()
     try {
-      if (batch.length > 0) this.#storage.now.queues.change(this.#queue, batch)
-      this.#pairs.written(batch)
+      this.#storage.now.queues.change(this.#queue, batch, resumes ? 'resuming' : undefined)
     } catch (error) {
-      // Keep the changes for the next write.
-      this.#changes = [...batch, ...this.#changes]
+      this.#stalled(error)
       throw error
     }
+    this.#unsaved.saved(batch)
+    if (resumes) this.#resumed()
   }
 
   close(): void {
     this.#isClosed = true
     this.#recordDeliveries()
+    if (this.#stall === undefined) return
+    this.#stall.cancelRetry?.()
+    this.#retry().catch(() => {})
   }
 
-  async #writeAll(): Promise<void> {
-    const batch = this.#changes
-    const mayWait = !this.#isUrgent
-    if (batch.length > 0) this.#passed = this.#writing
-    this.#changes = []
+  #writeRecent(): Promise<void> | undefined {
+    const isUrgent = this.#isUrgent
     this.#writing = undefined
     this.#isUrgent = false
-    if (batch.length === 0) return
-    const number = ++this.#batches
-    this.#lingering = mayWait ? number : 0
+    // The store may be delaying an earlier batch, and even an empty urgent one takes that along.
+    const hurries = isUrgent && this.#lingering !== undefined
+    if (this.#stall !== undefined) this.#passed = this.#writeStalled()
+    else if (this.#unsaved.hasRecent || hurries) this.#passed = this.#writeBatch(isUrgent)
+    else if (this.#unsaved.size === 0) return undefined
+    return this.#passed
+  }
+
+  async #writeBatch(isUrgent: boolean): Promise<void> {
+    const batch = this.#unsaved.nextBatch()
+    this.#lingering = isUrgent ? undefined : batch
     try {
-      await this.#storage.queues.change(this.#queue, batch, mayWait)
-      this.#pairs.written(batch)
+      await this.#storage.queues.change(this.#queue, batch, isUrgent ? undefined : 'lingering')
+      this.#unsaved.saved(batch)
     } catch (error) {
-      await this.#writeSingly(batch, error)
+      // The retry of an earlier batch may have taken this one along.
+      if (this.#unsaved.has(batch)) this.#stall ??= { error, cancelRetry: undefined }
+      await this.#writeStalled()
     } finally {
-      if (this.#lingering === number) this.#lingering = 0
+      if (this.#lingering === batch) this.#lingering = undefined
     }
   }
 
-  /**
-   * Retries the changes of a failed batch one by one, so that one bad change does not fail the
-   * others.
-   */
-  async #writeSingly(batch: readonly QueueChange[], cause: unknown): Promise<void> {
-    const current = batch.filter((change) => !this.#pairs.isSuperseded(change))
-    const outcomes = await Promise.allSettled(
-      current.map((change) => this.#storage.queues.change(this.#queue, [change])),
+  /** Resolves when the changes that are unsaved now have been written. */
+  async #writeStalled(): Promise<void> {
+    // The changes that are recorded during a retry are not part of it.
+    while (this.#retrying !== undefined) await this.#retrying
+    if (this.#stall === undefined)
+      return this.#unsaved.size > 0 ? this.#writeBatch(true) : undefined
+    const isCostly = this.#unsaved.size > RETRIED_ON_DEMAND_MAX
+    if (isCostly && this.#stall.cancelRetry !== undefined) throw this.#stall.error
+    await this.#retry()
+  }
+
+  #retry(): Promise<void> {
+    if (this.#retrying !== undefined) return this.#retrying
+    const batch = this.#unsaved.wholeBatch()
+    this.#retrying = this.#storage.queues.change(this.#queue, batch, 'resuming').then(
+      () => {
+        this.#retrying = undefined
+        this.#unsaved.saved(batch)
+        this.#resumed()
+      },
+      (error: unknown) => {
+        this.#retrying = undefined
+        this.#stalled(error)
+        throw error
+      },
     )
-    const failed = current.filter((_, index) => outcomes[index]?.status === 'rejected')
-    this.#pairs.written(current.filter((_, index) => outcomes[index]?.status === 'fulfilled'))
-    for (const change of batch) this.#pairs.failed(change, cause)
-    if (failed.length === 0 && !batch.some((change) => this.#pairs.has(change))) return
-    if (failed.length > 0 && !this.#isClosed) {
-      this.#warnings.log(this.#queue, (more) =>
-        this.#env.log
-          .scope('queue')
-          .error(
-            `queue ${this.#queue}: ${failed.length} changes could not be stored, and will be retried: ${errorLine(cause)}${more}`,
-          ),
-      )
-      this.#env.timers.after(RETRY_MS, () => {
-        this.#changes.unshift(...failed.filter((change) => !this.#pairs.isSuperseded(change)))
-        void this.writtenSoon()
-      })
-    }
-    throw cause
+    return this.#retrying
+  }
+
+  #stalled(error: unknown): void {
+    const isTimed = this.#stall?.cancelRetry !== undefined || this.#isClosed
+    const cancelRetry = isTimed
+      ? this.#stall?.cancelRetry
+      : this.#env.timers.every(RETRY_MS, () => void this.#retry().catch(() => {}))
+    this.#stall = { error, cancelRetry }
+    if (this.#isClosed) return
+    this.#warnings.log(this.#queue, (more) =>
+      this.#env.log
+        .scope('queue')
+        .error(
+          `queue ${this.#queue}: ${this.#unsaved.size} changes could not be stored, and will be retried. Until then, it takes no new work: ${errorLine(error)}${more}`,
+        ),
+    )
+  }
+
+  #resumed(): void {
+    this.#stall?.cancelRetry?.()
+    this.#stall = undefined
   }
 
   #recordDeliveries(): void {

@@ -189,15 +189,14 @@ export class MessageStore {
    * Stores a dead letter from another queue. Rejects with `StorageError` if the write fails.
    * @returns The dead letter's number.
    */
-  async addDeadLetter(letter: DeadLetter): Promise<number> {
-    const sentMs = this.#nowMs()
-    const body = storedText(letter.message, this.#state.storedDefaults)
-    // A due time makes the store hand the message to the node immediately, regardless of the
-    // messages that are ahead of it.
-    const row = { body, rank: 0, sentMs, dueMs: Math.ceil(sentMs), keep: true }
-    const { id } = await this.#storage.queues.add(this.#state.name, row)
-    this.#state.journal?.recordDeadLetter(id, letter)
-    return id
+  addDeadLetter(dead: DeadLetter): Promise<number> {
+    const { message, ...letter } = dead
+    const body = storedText(message, this.#state.storedDefaults)
+    return this.#storage.queues.addLetter(this.#state.name, {
+      body,
+      letter: JSON.stringify(letter),
+      sentMs: this.#nowMs(),
+    })
   }
 
   /**
@@ -257,7 +256,7 @@ export class MessageStore {
    */
   async purge(): Promise<number> {
     const { queues } = this.#storage
-    const { name } = this.#state
+    const { journal, name } = this.#state
     let removed = 0
     for (let isMore = true; isMore;) {
       // Take delayed messages too.
@@ -266,11 +265,8 @@ export class MessageStore {
       this.backlog.notePurged(ids.length)
       removed += ids.length
       isMore = ids.length > 0 && (taken.next !== null || taken.dueMs !== null)
-      if (ids.length > 0)
-        await queues.change(
-          name,
-          ids.map((id) => ['remove', id]),
-        )
+      for (const id of ids) journal?.record(['remove', id])
+      await journal?.written()
     }
     return removed
   }
