@@ -28,11 +28,16 @@ export function identityOf(options: DatabaseWorkerOptions): DeploymentIdentity {
   checkDeployment(given)
   const host = isVercel() ? onVercel() : onLambda()
   const number = given.number ?? host.number
+  let preview = given.preview ?? host.preview
   return {
     application: given.application ?? host.application ?? name,
     id: given.id ?? host.id ?? number?.toString() ?? release,
     number,
-    preview: given.preview ?? host.preview,
+    // Netlify describes a deploy only during a request, so this is asked until it is known.
+    get preview() {
+      preview ??= isPreviewElsewhere() || undefined
+      return preview
+    },
     allowPreview: given.allowPreview === true,
   }
 }
@@ -53,6 +58,19 @@ function onVercel(): DeploymentOptions {
     id: id || address || undefined,
     preview: target === 'preview' || target === 'production' ? target === 'preview' : undefined,
   }
+}
+
+/** Recognises the previews of Netlify, Deno Deploy, Render, Heroku and Railway. */
+function isPreviewElsewhere(): boolean {
+  const { Netlify } = globalThis as { Netlify?: { context?: { deploy?: { context?: string } } } }
+  const onNetlify = Netlify?.context?.deploy?.context ?? (variables.NETLIFY && variables.CONTEXT)
+  return (
+    ['deploy-preview', 'branch-deploy'].includes(onNetlify ?? '') ||
+    /^(?:preview|git-branch)\//.test(variables.DENO_TIMELINE ?? '') ||
+    (variables.RENDER === 'true' && variables.IS_PULL_REQUEST === 'true') ||
+    Boolean(variables.HEROKU_PR_NUMBER) ||
+    /(?:^|-)pr-\d+$/.test(variables.RAILWAY_ENVIRONMENT_NAME ?? '')
+  )
 }
 
 /** Each function counts its published versions. Any other code is `$LATEST`. */

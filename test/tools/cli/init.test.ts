@@ -66,11 +66,11 @@ describe('mpreg init', () => {
     expect(JSON.parse(`${files['vercel.json']}`).crons[0].path).toBe('/shop/mpreg/work/')
   })
 
-  it("writes a schedule that Vercel's free plan accepts, and says how to get a frequent one", async () => {
+  it("writes a schedule for every minute, and says what to do on Vercel's free plan", async () => {
     const folder = projectWith(NEXT)
     const { notes } = await init(folder, '--serverless')
-    expect(JSON.parse(`${filesIn(folder)['vercel.json']}`).crons[0].schedule).toBe('0 0 * * *')
-    expect(notes.join()).toMatch(/paid plan, set it to '\* \* \* \* \*'.*On the free plan/)
+    expect(JSON.parse(`${filesIn(folder)['vercel.json']}`).crons[0].schedule).toBe('* * * * *')
+    expect(notes.join()).toMatch(/free plan .* refuses.*another scheduler/)
   })
 
   it.for([

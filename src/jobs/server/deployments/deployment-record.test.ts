@@ -5,6 +5,7 @@ import {
   isCurrent,
   readRecord,
   recordAfter,
+  SILENCE_MS,
   triggersIn,
 } from './deployment-record.ts'
 
@@ -33,6 +34,27 @@ describe('the record of deployments', () => {
         expect(record.replaced.length).toBeLessThanOrEqual(200)
       }),
       { numRuns: 20 },
+    )
+  })
+
+  it("lets no call of one application replace or push out another's deployments", () => {
+    const call = fc.record({ at: fc.nat(12), isScheduled: fc.boolean(), isSetUp: fc.boolean() })
+    const calls = fc.array(fc.tuple(fc.constantFrom('shop', 'blog'), call, fc.nat(40_000_000)))
+    fc.assert(
+      fc.property(calls, (all) => {
+        let [record, beganMs] = [readRecord(undefined), 0]
+        for (const [application, { at, ...how }, afterMs] of all) {
+          beganMs += afterMs
+          const caller = { ...deployment(at), application, key: `${application} ${at}` }
+          const isOther = (key: string) => !key.startsWith(application)
+          const [before, after] = [record, recordAfter(record, caller, { ...how, beganMs })]
+          expect(after.replaced.filter(isOther)).toEqual(before.replaced.filter(isOther))
+          const others = before.live.filter(({ key }) => isOther(key))
+          if (others.some((one) => beganMs - (one.scheduledMs ?? one.seenMs) <= SILENCE_MS))
+            expect(after.live.filter(({ key }) => isOther(key))).toEqual(others)
+          record = after
+        }
+      }),
     )
   })
 

@@ -49,7 +49,10 @@ export const RENEWAL_MS = 3_600_000
 export const SILENCE_MS = 26 * 3_600_000
 /** The scheduler may go on calling the earlier deployment for this long after a deploy. */
 const SWITCH_MS = 120_000
-/** A deployment that these limits push out is new again at its next call. */
+/**
+ * Each application may have this many new ones. A deployment that these limits push out is new
+ * again at its next call.
+ */
 const NEW_MAX = 8
 const REPLACED_MAX = 200
 
@@ -72,7 +75,7 @@ export function recordAfter(
     return { live: live.map((one) => (one.key === caller.key ? seen : one)), replaced }
   if (isLive(record, caller) || replaced.includes(caller.key)) return record
   if (rivals.some((one) => outnumbers(one, caller))) return withReplaced(record, [caller])
-  const excess = live.filter(({ scheduledMs }) => scheduledMs === undefined).slice(0, 1 - NEW_MAX)
+  const excess = rivals.filter(({ scheduledMs }) => scheduledMs === undefined).slice(0, 1 - NEW_MAX)
   const own: LiveDeployment = call.isSetUp ? { ...seen, isStaged: true } : seen
   return { live: [...live.filter((one) => !excess.includes(one)), own], replaced }
 }
@@ -123,14 +126,26 @@ function withCurrent(record: DeploymentRecord, caller: Deployment, atMs: number)
     known && isFresh ? known : { ...caller, seenMs: known?.seenMs ?? atMs, scheduledMs: atMs }
   const live = known ? record.live.map((one) => (one === known ? own : one)) : [...record.live, own]
   const hasEnded = (one: LiveDeployment, at: number): boolean => {
-    if (one.scheduledMs !== undefined)
-      return areRivals(one, own) || atMs - one.scheduledMs > SILENCE_MS
-    const cameEarlier = known !== undefined && areRivals(one, own) && at < live.indexOf(own)
+    if (one.scheduledMs !== undefined) return true
+    const cameEarlier = known !== undefined && at < live.indexOf(own)
     return cameEarlier || atMs - one.seenMs > (one.isStaged ? SILENCE_MS : SWITCH_MS)
   }
   return withReplaced(
-    { live, replaced: record.replaced.filter((key) => key !== caller.key) },
-    live.filter((one, at) => one !== own && hasEnded(one, at)),
+    {
+      live: live.filter((one) => one === own || !isSilent(live, one, atMs)),
+      replaced: record.replaced.filter((key) => key !== caller.key),
+    },
+    live.filter((one, at) => one !== own && areRivals(one, own) && hasEnded(one, at)),
+  )
+}
+
+/**
+ * Whether this application seems to be gone. Its deployments are then forgotten and not replaced,
+ * so each is new again at its next call.
+ */
+function isSilent(live: readonly LiveDeployment[], of: Deployment, nowMs: number): boolean {
+  return live.every(
+    (one) => !areRivals(one, of) || nowMs - (one.scheduledMs ?? one.seenMs) > SILENCE_MS,
   )
 }
 

@@ -119,7 +119,7 @@ function notesOnHost(project: Project): string[] {
   const onAfter = `Next.js 15.0 needs experimental: { after: true } in ${next.file ?? 'next.config.mjs'}. When you upgrade Next.js, remove that option, and import after in place of unstable_after.`
   return [
     `At your host, set ${databaseVariable}, and set CRON_SECRET to a long random text. Its scheduler must request ${next.basePath}/mpreg/work every minute, with that secret as a bearer token.`,
-    "The schedule for Vercel is daily, because its free plan (Hobby) refuses a deployment with a more frequent one. Until you change that, long sleeps, retries and schedules can be a day late. On a paid plan, set it to '* * * * *'. On the free plan, let another scheduler send the request every minute.",
+    "Vercel's free plan (Hobby) refuses to deploy a schedule for every minute. On that plan, remove the schedule, and let another scheduler send the request.",
     onPreviews,
     ...(hasStableAfter ? [] : [onAfter]),
   ]

@@ -13,8 +13,8 @@ const CONTRACT = /workflows\/contract\./
 const SAMPLE = /\/report[./]/
 const SKILL = 'skills/mpreg/SKILL.md'
 const VERCEL_FILES = ['json', 'toml', 'ts', 'mts', 'js', 'mjs', 'cjs'].map((end) => `vercel.${end}`)
-/** On Vercel's free plan, a deployment with a more frequent schedule fails. */
-const DAILY = '0 0 * * *'
+/** Sleeps and retries wait for the scheduler. Vercel's free plan refuses this when it deploys. */
+const EVERY_MINUTE = '* * * * *'
 
 export function planFor(project: Project): Change[] {
   const sources = [
@@ -69,10 +69,10 @@ function vercelConfig(project: Project): Template {
   const path = `${basePath}/mpreg/work${trailingSlash ? '/' : ''}`
   const file = VERCEL_FILES.find((name) => textIn(project, name) !== undefined) ?? 'vercel.json'
   const texts: Record<string, string> = {
-    'vercel.json': `${JSON.stringify({ crons: [{ path, schedule: DAILY }] }, null, 2)}\n`,
-    'vercel.toml': `[[crons]]\npath = "${path}"\nschedule = "${DAILY}"\n`,
+    'vercel.json': `${JSON.stringify({ crons: [{ path, schedule: EVERY_MINUTE }] }, null, 2)}\n`,
+    'vercel.toml': `[[crons]]\npath = "${path}"\nschedule = "${EVERY_MINUTE}"\n`,
   }
-  const inCode = `// In the exported config:\ncrons: [{ path: '${path}', schedule: '${DAILY}' }],\n`
+  const inCode = `// In the exported config:\ncrons: [{ path: '${path}', schedule: '${EVERY_MINUTE}' }],\n`
   return { file, text: texts[file] ?? inCode, sign: '/mpreg/work' }
 }
 
