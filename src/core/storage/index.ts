@@ -14,7 +14,13 @@ export {
   checkHeight,
   type StoredChain,
 } from './chains/chain-rows.ts'
-export { isNothingToReplace, isOfOneCall, StorageError, type StorageErrorCode } from './errors.ts'
+export {
+  isNothingToReplace,
+  isOfOneCall,
+  queueEnded,
+  StorageError,
+  type StorageErrorCode,
+} from './errors.ts'
 export { intactEntries, readIntact } from './intact.ts'
 export { journalsOf } from './journal/place.ts'
 export type { KeyValue, KeyValueStore } from './key-value-store.ts'

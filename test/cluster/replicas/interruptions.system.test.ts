@@ -1,4 +1,5 @@
 /** What the database decides for a replica that is interrupted at the worst moment. */
+import * as fc from 'fast-check'
 import { Pool } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createVirtualEnv } from '../../../src/core/base/index.ts'
@@ -54,6 +55,85 @@ describe.runIf(isPostgresNeeded)('a replica', () => {
     })
     return { env, queue, schedules, state, storage, store }
   }
+
+  describe('whose copy of a schedule is stale', () => {
+    const yearly = (month: number, payload = '1') => ({
+      ...{ name: 'yearly', cron: `0 0 1 ${month} *`, time_zone: 'UTC', topic: 'q', payload },
+      // A header may look like the times, and may have an escape that PostgreSQL cannot read.
+      options: { headers: { cron: '0 0 1 1 *', odd: '\0\\u' } },
+      delivery_guarantee: 'at_least_once' as const,
+    })
+
+    it('stores a due time that fits the times, and keeps it if they stay the same', async () => {
+      const replicas = [await open('stale'), await open('stale')] as const
+      const { queue, state } = replicas[0]
+      const change = fc.tuple(fc.constantFrom(...replicas), fc.nat(2), fc.boolean(), fc.nat(1))
+      const dueMs = async () => JSON.parse((await state()).schedules)[0].dueMs
+      let last: number | undefined
+      for (const [{ schedules }, month, polls, input] of fc.sample(change, {
+        numRuns: 60,
+        seed: 1,
+      })) {
+        if (polls) schedules.polled(await state())
+        // This marks the stored due time, so that the test can see whether it is kept.
+        await pool.query('UPDATE mpreg.schedule SET due = due + 1 WHERE queue = $1', [queue.number])
+        await schedules.add('q', yearly(month + 1, `${input}`))
+        const due = new Date(await dueMs())
+        expect([due.getUTCMonth(), due.getUTCMilliseconds() > 0]).toEqual([month, month === last])
+        last = month
+      }
+    })
+
+    it('sends no tick with the old input, and the new one after its next poll', async () => {
+      const [stale, other] = [await open('input'), await open('input')]
+      const { env, queue, schedules, state, store } = stale
+      await other.schedules.add('q', yearly(6, '"old"'))
+      await pool.query('UPDATE mpreg.schedule SET due = 1000 WHERE queue = $1', [queue.number])
+      schedules.polled(await state())
+      const { promise: hasTried, resolve } = Promise.withResolvers<unknown>()
+      const [isDue, advance] = [store.isDue.bind(store), store.advance.bind(store)]
+      store.isDue = (...given) =>
+        isDue(...given).finally(() => other.schedules.add('q', yearly(6, '"new"')))
+      store.advance = (...given) => advance(...given).finally(() => resolve(undefined))
+      await env.advance(1)
+      await hasTried
+      expect((await state()).waiting).toBe(0)
+      schedules.polled(await state())
+      await env.advance(1)
+      await expect.poll(async () => (await state()).waiting).toBe(1)
+      expect((await queue.peek(9)).map(({ payload }) => payload.text)).toEqual(['"new"'])
+    })
+  })
+
+  describe('that another one overrules at once', () => {
+    async function pair(clusterId: string) {
+      const quiet = {
+        host: '127.0.0.1',
+        port: 0,
+        monitoringEnabled: false,
+        logLevel: 'CRITICAL',
+      } as const
+      const start = async () => {
+        const node = await createNode({ ...quiet, clusterId, databaseUrl: server.url })
+        await node.start()
+        onTestFinished(() => node.stop())
+        await node.declareQueue('q')
+        return node
+      }
+      return [await start(), await start()] as const
+    }
+
+    it('drops a route that it has added, and knows whether a queue was paused', async () => {
+      const [one, other] = await pair('overruled')
+      await one.call('queue_route_topic', 'orders.*', 'q')
+      await other.call('queue_unroute_topic', 'orders.*', 'q')
+      await expect.poll(() => one.queues.info('q')?.topic_routes, { timeout: 20_000 }).toEqual([])
+      for (let round = 0; round < 3; round++) {
+        expect(await one.call('queue_pause', 'q')).not.toHaveProperty('unchanged')
+        expect(await other.call('queue_resume', 'q')).not.toHaveProperty('unchanged')
+      }
+    })
+  })
 
   describe('that is frozen for an hour', () => {
     /** Sends the due tick, and stops before the write that would follow its message. */

@@ -405,6 +405,7 @@ async function lettersOf(
 }
 
 async function setPaused(queue: Queue, isPaused: boolean) {
+  await queue.shared?.refresh()
   // `isPaused` is also true on a drained node, where no operator has paused the queue.
   const wasPaused = queue.moves?.isPaused ?? queue.isPaused
   if (wasPaused === isPaused) {

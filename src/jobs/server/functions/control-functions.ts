@@ -42,11 +42,13 @@ type Paused = QueueOutput<'queue_pause'>
 
 /** Pauses or resumes a queue. The result has `unchanged` if the queue was already in that state. */
 function setPaused(access: FabricAccess, queue: Queue, paused: boolean): Paused | Promise<Paused> {
-  // `isPaused` is also true on a drained node, where no operator has paused the queue.
-  const wasPaused = queue.moves?.isPaused ?? queue.isPaused
-  return andThen<void, Paused>(paused ? queue.pause() : queue.resume(), () => ({
-    paused,
-    ...(wasPaused === paused && { unchanged: true }),
-    ...access.here(),
-  }))
+  return andThen<void, Paused>(queue.shared?.refresh(), () => {
+    // `isPaused` is also true on a drained node, where no operator has paused the queue.
+    const wasPaused = queue.moves?.isPaused ?? queue.isPaused
+    return andThen<void, Paused>(paused ? queue.pause() : queue.resume(), () => ({
+      paused,
+      ...(wasPaused === paused && { unchanged: true }),
+      ...access.here(),
+    }))
+  })
 }

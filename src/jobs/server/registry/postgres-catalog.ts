@@ -174,6 +174,7 @@ export class PostgresCatalog implements QueueCatalog {
     checkPostgresGuarantee(name, guarantee)
     const queue = this.#queues.get(name)
     if (queue === undefined) return false
+    const before = this.open.routes.of(name).find((one) => one.pattern === pattern)
     this.#routeHere(name, route)
     const stored =
       share === undefined || share.strategy === 'fanout_all' ? null : JSON.stringify(share)
@@ -181,16 +182,16 @@ export class PostgresCatalog implements QueueCatalog {
       return await this.#store.route(queue.number, pattern, guarantee, stored)
     } catch (error) {
       this.open.routes.remove(pattern, name)
+      if (before !== undefined) this.open.routes.add(name, before)
       throw error
+    } finally {
+      // Another node may remove the route at once, and so restore the text that was last applied.
+      this.#appliedRoutes.delete(name)
     }
   }
 
-  async unroute(name: string, pattern: string): Promise<boolean> {
-    const queue = this.#queues.get(name)
-    const wasThere =
-      queue !== undefined && (await this.#store.route(queue.number, pattern, null, null))
-    await this.reload()
-    return wasThere
+  unroute(name: string, pattern: string): Promise<boolean> {
+    return this.#removeFrom(name, (number) => this.#store.route(number, pattern, null, null))
   }
 
   async schedule(name: string, init: ScheduleInit): Promise<QueueSchedule | undefined> {
@@ -199,12 +200,16 @@ export class PostgresCatalog implements QueueCatalog {
     return this.#schedules.of(name).find((one) => one.name === init.name)
   }
 
-  async unschedule(name: string, schedule: string, seen?: SeenSchedule): Promise<boolean> {
+  unschedule(name: string, schedule: string, seen?: SeenSchedule): Promise<boolean> {
+    return this.#removeFrom(name, (number) => this.#store.unschedule(number, schedule, seen?.body))
+  }
+
+  /** Another node may have created the queue anew since the last poll, with another number. */
+  async #removeFrom(name: string, remove: (number: number) => Promise<boolean>): Promise<boolean> {
     const queue = this.#queues.get(name)
-    const wasThere =
-      queue !== undefined && (await this.#store.unschedule(queue.number, schedule, seen?.body))
+    const wasThere = queue !== undefined && (await remove(queue.number))
     await this.reload()
-    return wasThere
+    return wasThere || (this.#queues.get(name) !== queue && this.#removeFrom(name, remove))
   }
 
   async setSchedulePaused(

@@ -9,6 +9,7 @@ import type {
   PostgresQueueState,
   PostgresQueueStore,
   PostgresSchedule,
+  ScheduleTick,
 } from '../../storage/index.ts'
 import { type QueueSchedule, type QueueSendResult, TAGS_HEADER } from '../../wire/index.ts'
 import { checkPostgresGuarantee } from '../engines/postgres/postgres-intake.ts'
@@ -21,7 +22,6 @@ import type { FoundSchedule } from './queue-catalog.ts'
 import { joinUser, splitUser, tickId } from './scheduled-owner.ts'
 import {
   endsTick,
-  hasSameTimes,
   movesOnFirst,
   type ScheduleInit,
   Schedules,
@@ -60,7 +60,8 @@ export class PostgresSchedules {
       deps.store().isPassive ? () => {} : timers.after(ms, run)
     this.#schedules = new Schedules({
       env: { clock: serverClock, log, timers: { ...timers, after } },
-      send: (...args) => this.#send(...args),
+      // A tick of a replaced schedule stays due in the database, so the next poll reads that again.
+      send: (...args) => this.#send(...args).finally(() => this.#applied.delete(args[0])),
       store() {},
       onSetBack: (...args) => this.#setBack(...args),
     })
@@ -77,16 +78,13 @@ export class PostgresSchedules {
     // after a slow poll, and could make this schedule look older, so the time is read again.
     if (init.options.headers?.[TAGS_HEADER] !== undefined)
       for (const { nowMs } of await this.#deps.store().list(queue.number)) this.#setClock(nowMs)
-    const stored = () => this.#schedules.find(name, init.name)
-    const before = stored()
-    this.#schedules.add(name, encryptSchedule(queue.encryption.cipher, init))
-    const { dueMs, isPaused: _, ...added } = stored() as StoredSchedule
-    this.#applied.delete(name)
+    const given = encryptSchedule(queue.encryption.cipher, init)
+    // Only the statement knows whether the stored times are the same, and so keep their due time.
+    const { dueMs, ...added } = this.#schedules.prepare(name, given)
     await this.#deps.store().schedule(queue.number, {
       name: init.name,
       dueMs: Math.round(dueMs),
       body: JSON.stringify({ ...added, options: joinUser(added), user: undefined }),
-      keepsDue: hasSameTimes(added, before),
     })
     return true
   }
@@ -97,11 +95,18 @@ export class PostgresSchedules {
     scheduleName: string,
     isPaused: boolean,
   ): Promise<boolean | undefined> {
-    const queue = this.#deps.queues.get(name)
-    const schedule = this.#schedules.find(name, scheduleName)
-    if (queue === undefined || schedule === undefined) return undefined
-    const dueMs = isPaused ? schedule.dueMs : this.#schedules.dueOnResuming(schedule)
-    return this.#deps.store().pauseSchedule(queue.number, scheduleName, { isPaused, dueMs })
+    const [queue, store] = [this.#deps.queues.get(name), this.#deps.store()]
+    if (queue === undefined) return undefined
+    // The statement fails only if another node has just changed the schedule, so the loop ends.
+    for (;;) {
+      const [state] = await store.list(queue.number)
+      const all = JSON.parse(state?.schedules ?? '[]') as readonly PostgresSchedule[]
+      const stored = all.find((one) => one.name === scheduleName)
+      if (stored === undefined) return undefined
+      if (stored.isPaused === isPaused) return false
+      const dueMs = isPaused ? stored.dueMs : this.#schedules.dueOnResuming(scheduleIn(stored))
+      if (await store.pauseSchedule(queue.number, { ...stored, dueMs, isPaused })) return true
+    }
   }
 
   find(name: string, scheduleName: string): FoundSchedule | undefined {
@@ -123,13 +128,7 @@ export class PostgresSchedules {
     const known = JSON.parse(schedules) as readonly PostgresSchedule[]
     this.#applied.set(name, isPaused + schedules)
     this.#schedules.removeAll(name)
-    this.#schedules.restore(
-      name,
-      known.map(({ body, dueMs, isPaused }) => {
-        const init = JSON.parse(body) as ScheduleInit
-        return { ...init, ...splitUser(init.options), dueMs, isPaused: isPaused || undefined }
-      }),
-    )
+    this.#schedules.restore(name, known.map(scheduleIn))
   }
 
   /** Stops the schedules of a queue that has been deleted. */
@@ -154,13 +153,14 @@ export class PostgresSchedules {
     ...[name, schedule, options, nextMs]: Parameters<SchedulesDeps['send']>
   ): Promise<QueueSendResult> {
     const { clock } = this.#deps.env
-    const { delivery_guarantee: guarantee, dueMs, payload, topic } = schedule
+    const { delivery_guarantee: guarantee, payload, topic } = schedule
     const id = postgresTickId(name, schedule)
     const store = this.#deps.store()
     const queue = this.#deps.queues.get(name)
     if (queue === undefined) return sendResult(clock, id, queueRefusal('queue_not_found', name))
-    if (!(await store.isDue(queue.number, schedule.name, dueMs))) return sendResult(clock, id, null)
-    const advance = () => store.advance(queue.number, schedule.name, dueMs, nextMs)
+    const tick = tickOf(schedule, nextMs)
+    if (!(await store.isDue(queue.number, tick))) return sendResult(clock, id, null)
+    const advance = () => store.advance(queue.number, tick)
     if (movesOnFirst(schedule) && !(await advance())) return sendResult(clock, id, null)
     const result = await queue.enqueue({
       topic,
@@ -168,20 +168,29 @@ export class PostgresSchedules {
       guarantee,
       options,
       id,
-      tick: { schedule: schedule.name, dueMs, nextMs },
+      tick,
     })
     // The schedule has not moved on yet if the queue has declined the tick, or already had its id.
     if (endsTick(result) && !movesOnFirst(schedule)) await advance()
     return result
   }
 
-  #setBack(name: string, { dueMs, name: schedule }: StoredSchedule, nextMs: number): void {
+  #setBack(name: string, schedule: StoredSchedule, nextMs: number): void {
     const queue = this.#deps.queues.get(name)
     if (queue === undefined) return
-    const stored = this.#deps.store().advance(queue.number, schedule, dueMs, nextMs)
+    const stored = this.#deps.store().advance(queue.number, tickOf(schedule, nextMs))
     // If the write fails, the next poll restores the due time from the database.
     void stored.catch(() => this.#applied.delete(name))
   }
+}
+
+function scheduleIn({ body, dueMs, isPaused }: PostgresSchedule): StoredSchedule {
+  const init = JSON.parse(body) as ScheduleInit
+  return { ...init, ...splitUser(init.options), body, dueMs, isPaused: isPaused || undefined }
+}
+
+function tickOf({ body = '', dueMs, name }: StoredSchedule, nextMs?: number): ScheduleTick {
+  return { schedule: name, body, dueMs, nextMs }
 }
 
 /** All replicas compute the same id for a tick. */

@@ -54,6 +54,8 @@ export interface StoredSchedule extends ScheduleInit {
   readonly setBacks?: number | undefined
   /** A paused schedule sends nothing, and its `dueMs` has no meaning. */
   readonly isPaused?: true | undefined
+  /** Set only in PostgreSQL: the text of the row from which it was read. */
+  readonly body?: string | undefined
 }
 
 export interface SchedulesDeps {
@@ -145,6 +147,20 @@ export class Schedules {
    * @throws {QueueScheduleError} If the schedule is invalid, or the queue has too many.
    */
   add(queue: string, given: ScheduleInit): QueueSchedule {
+    const known = this.find(queue, given.name)
+    const init = this.prepare(queue, given, known)
+    const { idsSinceMs = init.idsSinceMs, isPaused, salt = init.salt, setBacks } = known ?? {}
+    const added = { ...init, setBacks, salt, idsSinceMs, isPaused }
+    this.#replace(queue, new Map(this.#queues.get(queue)).set(added.name, added))
+    return this.#shown(added)
+  }
+
+  /**
+   * Returns a schedule as it would be stored, and changes nothing.
+   * @param known The schedule that it replaces, whose due time stays if their times are the same.
+   * @throws {QueueScheduleError} If the schedule is invalid, or the queue has too many.
+   */
+  prepare(queue: string, given: ScheduleInit, known?: StoredSchedule): StoredSchedule {
     const init = { ...given, cron: withRangedSteps(given.cron) }
     const { name } = init
     if (name.trim() === '' || name.length > NAME_CHARACTERS_MAX) {
@@ -152,25 +168,20 @@ export class Schedules {
         `a schedule needs a name of 1 to ${NAME_CHARACTERS_MAX} characters, got ${name.length}`,
       )
     }
-    const known = this.#queues.get(queue)?.get(name)
     const dueMs = hasSameTimes(init, known) ? known?.dueMs : nextDue(init, this.nowMs())
     if (dueMs === undefined) {
       throw new QueueScheduleError(
         `schedule ${name}: ${JSON.stringify(init.cron)} matches no future time; correct the day or the month`,
       )
     }
-    const next = new Map(this.#queues.get(queue))
-    if (!next.has(name) && next.size >= SCHEDULES_MAX) {
+    const others = this.#queues.get(queue)
+    if (others !== undefined && !others.has(name) && others.size >= SCHEDULES_MAX) {
       throw new QueueScheduleError(
         `queue ${queue} has reached its limit of ${SCHEDULES_MAX} schedules; remove some with queue_unschedule`,
       )
     }
-    const { idsSinceMs = init.idsSinceMs, isPaused, salt = init.salt, setBacks } = known ?? {}
-    const options = withScheduledMs(init.options, this.nowMs())
-    const added = { ...init, options, dueMs, setBacks, salt, idsSinceMs, isPaused }
-    this.#replace(queue, next.set(name, added))
     this.#logAbbreviation(init)
-    return this.#shown(added)
+    return { ...init, options: withScheduledMs(init.options, this.nowMs()), dueMs }
   }
 
   find(queue: string, name: string): StoredSchedule | undefined {
@@ -480,7 +491,7 @@ function isAtTick(
 }
 
 /** Returns whether two schedules have the same ticks. */
-export function hasSameTimes(one: CronTimes, other: CronTimes | undefined): boolean {
+function hasSameTimes(one: CronTimes, other: CronTimes | undefined): boolean {
   return one.cron === other?.cron && one.time_zone === other.time_zone
 }
 

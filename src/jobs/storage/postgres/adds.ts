@@ -185,6 +185,7 @@ function insert(query: Query, sent: readonly Sent[], lockTimeout: string): Promi
   const messages = sent.map(([, message]) => message)
   const ticks = messages.some(({ tick }) => tick !== undefined) && {
     schedule: column(messages, ({ tick }) => tick?.schedule),
+    scheduleBody: column(messages, ({ tick }) => tick?.body),
     tickMs: column(messages, ({ tick }) => tick?.dueMs),
     nextTickMs: column(messages, ({ tick }) => tick?.nextMs),
   }

@@ -59,8 +59,6 @@ export interface PostgresSchedule {
   readonly body: string
   /** It is only read. Declaring a schedule again does not change it. */
   readonly isPaused?: boolean
-  /** Set by a writer that changes only the message. A stored due time then stays as it is. */
-  readonly keepsDue?: boolean
 }
 
 export interface PostgresMessage {
@@ -101,6 +99,8 @@ export interface PostgresMessage {
 
 export interface ScheduleTick {
   readonly schedule: string
+  /** The stored text of the schedule from which the node has made this tick. */
+  readonly body: string
   readonly dueMs: number
   /** It is undefined for the last tick. */
   readonly nextMs: number | undefined

@@ -47,6 +47,7 @@ import type {
   PostgresSchedule,
   PostgresService,
   PostgresTakes,
+  ScheduleTick,
 } from './queue-store-types.ts'
 import { REASON_CODES } from './statements/dead-letters.ts'
 import * as deliveries from './statements/deliveries.ts'
@@ -211,9 +212,9 @@ export class PostgresQueueTables extends StoredMessages {
     return isOne(queues.deleteQueue(this.#query, { cluster: this.#deps.cluster, name }))
   }
 
-  /** Pauses or resumes a queue. No node gets messages from a paused queue. */
-  async pause(queue: number, isPaused: boolean): Promise<void> {
-    await queues.pauseQueue(this.#query, { queue, isPaused })
+  /** No node gets messages from a paused queue. Resolves with false if the queue is deleted. */
+  pause(queue: number, isPaused: boolean): Promise<boolean> {
+    return isOne(queues.pauseQueue(this.#query, { queue, isPaused }))
   }
 
   /**
@@ -242,36 +243,28 @@ export class PostgresQueueTables extends StoredMessages {
   }
 
   /**
-   * Resolves with whether that has changed the schedule.
-   * @param change.dueMs The next tick of a schedule that is resumed.
+   * Resolves with false if the schedule is in that state already, or has another body.
+   * @param change Its `dueMs` is the next tick of a schedule that is resumed.
    */
-  pauseSchedule(
-    queue: number,
-    name: string,
-    change: { readonly isPaused: boolean; readonly dueMs: number },
-  ): Promise<boolean> {
-    return isOne(queues.pauseSchedule(this.#query, { queue, name, ...change }))
+  pauseSchedule(queue: number, change: Required<PostgresSchedule>): Promise<boolean> {
+    return isOne(queues.pauseSchedule(this.#query, { ...change, queue }))
   }
 
-  isDue(queue: number, name: string, dueMs: number): Promise<boolean> {
-    return isOne(queues.findTick(this.#query, { queue, name, dueMs }))
+  isDue(queue: number, { body, dueMs, schedule: name }: ScheduleTick): Promise<boolean> {
+    return isOne(queues.findTick(this.#query, { queue, name, dueMs, body }))
   }
 
   /**
    * Records that the message of a tick was sent. Resolves with false if another node has already
-   * done so.
-   * @param nextMs The time of the next tick, or undefined if this was the last one.
+   * done so, or has replaced the schedule.
    */
-  async advance(
-    queue: number,
-    name: string,
-    dueMs: number,
-    nextMs: number | undefined,
-  ): Promise<boolean> {
-    const rows = await (nextMs === undefined
-      ? queues.finishSchedule(this.#query, { queue, name, dueMs })
-      : queues.advanceSchedule(this.#query, { queue, name, dueMs, nextMs }))
-    return rows.length > 0
+  advance(queue: number, { body, dueMs, nextMs, schedule: name }: ScheduleTick): Promise<boolean> {
+    const tick = { queue, name, dueMs, body }
+    return isOne(
+      nextMs === undefined
+        ? queues.finishSchedule(this.#query, tick)
+        : queues.advanceSchedule(this.#query, { ...tick, nextMs }),
+    )
   }
 
   /**

@@ -5,6 +5,7 @@
  * {@link PostgresIntake} adds a message, {@link PostgresDeliveries} takes it for a consumer,
  * {@link PostgresSettlements} stores the outcome, and {@link PostgresLetters} keeps it if it fails.
  */
+import { queueEnded } from '../../../../core/storage/index.ts'
 import type {
   PostgresDeliveryCount,
   PostgresQueueDefinition,
@@ -223,8 +224,8 @@ export class PostgresEngine implements QueueEngine {
   }
 
   async storePaused(isPaused: boolean): Promise<void> {
-    const { number, store } = this.#rows
-    await store.pause(number, isPaused)
+    const { number, state, store } = this.#rows
+    if (!(await store.pause(number, isPaused))) throw queueEnded(state.name)
     store.wakes.wake(number)
   }
 

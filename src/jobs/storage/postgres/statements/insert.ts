@@ -85,11 +85,17 @@ export const insertPlain = {
 
 /** The parts with which a batch moves the schedules of its ticks on. Other batches do without. */
 const TICKS = {
-  columns: { schedule: '@schedule text', tick: '@tickMs bigint', next_tick: '@nextTickMs bigint' },
+  columns: {
+    schedule: '@schedule text',
+    tick: '@tickMs bigint',
+    next_tick: '@nextTickMs bigint',
+    schedule_body: '@scheduleBody text',
+  },
   condition: `
       AND (schedule IS NULL OR EXISTS (
         SELECT FROM mpreg.schedule t
         WHERE t.queue = s.queue AND t.name = s.schedule AND t.due = s.tick
+          AND t.body = s.schedule_body
         FOR UPDATE))`,
   writes: `
   advanced AS (

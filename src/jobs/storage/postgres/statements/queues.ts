@@ -29,6 +29,8 @@ interface Tick {
   readonly queue: number
   readonly name: string
   readonly dueMs: number
+  /** The schedule as the node knows it. A statement does nothing if it has been replaced since. */
+  readonly body: string
 }
 
 const DEFINITION = `number, id::text AS id, name, config,
@@ -144,7 +146,8 @@ export const pauseQueue = statement<{ queue: number; isPaused: boolean }>(`
     DELETE FROM mpreg.copied_queue
     WHERE NOT @isPaused AND id = (SELECT id FROM mpreg.queue WHERE number = @queue))
   UPDATE mpreg.queue SET paused = @isPaused
-  WHERE number = @queue`)
+  WHERE number = @queue
+  RETURNING number`)
 
 export const setRoute = statement<{
   queue: number
@@ -164,15 +167,21 @@ export const setRoute = statement<{
   WHERE number = @queue AND (@guarantee::text IS NOT NULL OR routes ? @pattern::text)
   RETURNING number`)
 
+/** PostgreSQL cannot read a member of JSON that has certain escapes, such as that of U+0000. */
+const timesIn = (body: string) => `(
+    SELECT ARRAY[given->>'cron', given->>'time_zone']
+    FROM CAST(replace(${body}, chr(92) || 'u', chr(92) || 'u005c') AS json) given)`
+
 /**
- * An unchanged schedule keeps its due time, because every replica that starts declares it again,
- * and must neither skip nor repeat a tick.
+ * A schedule whose times stay the same keeps its due time, because every replica that starts
+ * declares it again, and must neither skip nor repeat a tick.
  */
 export const upsertSchedule = statement<PostgresSchedule & { queue: number }>(`
   INSERT INTO mpreg.schedule AS s (queue, name, due, body)
   VALUES (@queue, @name, @dueMs, @body)
   ON CONFLICT (queue, name) DO UPDATE
-  SET due = CASE WHEN @keepsDue::boolean THEN s.due ELSE excluded.due END, body = excluded.body
+  SET body = excluded.body,
+    due = CASE WHEN ${timesIn('s.body')} = ${timesIn('excluded.body')} THEN s.due ELSE excluded.due END
   WHERE s.body <> excluded.body`)
 
 export const deleteSchedule = statement<{
@@ -187,21 +196,23 @@ export const deleteSchedule = statement<{
 /** While a schedule is paused, the trigger `schedule_held` overrides its due time. */
 export const pauseSchedule = statement<Tick & { isPaused: boolean }>(`
   UPDATE mpreg.schedule SET paused = @isPaused::boolean, due = @dueMs
-  WHERE queue = @queue AND name = @name AND paused <> @isPaused::boolean
+  WHERE queue = @queue AND name = @name AND body = @body AND paused <> @isPaused::boolean
   RETURNING name`)
+
+const IS_DUE = 'queue = @queue AND name = @name AND due = @dueMs AND body = @body'
 
 export const findTick = statement<Tick>(`
   SELECT name FROM mpreg.schedule
-  WHERE queue = @queue AND name = @name AND due = @dueMs AND NOT mpreg.is_paused_copy(@queue)`)
+  WHERE ${IS_DUE} AND NOT mpreg.is_paused_copy(@queue)`)
 
 export const advanceSchedule = statement<Tick & { nextMs: number }, { name: string }>(`
   UPDATE mpreg.schedule SET due = @nextMs
-  WHERE queue = @queue AND name = @name AND due = @dueMs
+  WHERE ${IS_DUE}
   RETURNING name`)
 
 export const finishSchedule = statement<Tick, { name: string }>(`
   DELETE FROM mpreg.schedule
-  WHERE queue = @queue AND name = @name AND due = @dueMs
+  WHERE ${IS_DUE}
   RETURNING name`)
 
 export const countDeliveries = statement<{
