@@ -70,7 +70,7 @@ describe.runIf(isPostgresNeeded)('a replica', () => {
       const change = fc.tuple(fc.constantFrom(...replicas), fc.nat(2), fc.boolean(), fc.nat(1))
       const dueMs = async () => JSON.parse((await state()).schedules)[0].dueMs
       let last: number | undefined
-      for (const [{ schedules }, month, polls, input] of fc.sample(change, {
+      for (const [{ schedules }, month, polls, input] of await fc.sample(change, {
         numRuns: 60,
         seed: 1,
       })) {
@@ -127,7 +127,7 @@ describe.runIf(isPostgresNeeded)('a replica', () => {
       const [one, other] = await pair('overruled')
       await one.call('queue_route_topic', 'orders.*', 'q')
       await other.call('queue_unroute_topic', 'orders.*', 'q')
-      await expect.poll(() => one.queues.info('q')?.topic_routes, { timeout: 20_000 }).toEqual([])
+      await expect.poll(() => one.queues?.info('q')?.topic_routes, { timeout: 20_000 }).toEqual([])
       for (let round = 0; round < 3; round++) {
         expect(await one.call('queue_pause', 'q')).not.toHaveProperty('unchanged')
         expect(await other.call('queue_resume', 'q')).not.toHaveProperty('unchanged')

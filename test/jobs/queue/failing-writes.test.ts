@@ -65,7 +65,7 @@ describe('a write that fails', () => {
       change: (node) => node.call('queue_delete', 'mails'),
       async check(node) {
         const isKept = (await node.declareQueue('mails')).status !== 'created'
-        expect(node.queues.info('mails')).toMatchObject({
+        expect(node.queues?.info('mails')).toMatchObject({
           paused: isKept,
           topic_routes: isKept ? ['orders.*'] : [],
         })
@@ -106,7 +106,7 @@ describe('a full file', () => {
 
   it('takes changes that free as much as they need, and keeps its limit for new messages', () => {
     const { add, queues, removals } = fill()
-    queues.change('q', [pair('a', 200_000), ...removals.slice(0, 4)])
+    queues.change('q', [pair('a', 240_000), ...removals.slice(0, 5)])
     expect(() => add('other')).toThrow('is full')
     expect(() => queues.change('other', [pair('b', 100_000)])).toThrow('is full')
   })

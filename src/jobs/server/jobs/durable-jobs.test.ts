@@ -119,7 +119,10 @@ describe('jobs of a durable queue', () => {
     await expect(queue.jobs.block('b', blocked)).rejects.toThrow()
     await env.advance(0)
     allowWrites(Number.POSITIVE_INFINITY)
-    await submit('b')
+    // A submission must not overtake that removal, so it is refused until the retry.
+    expect(await submit('b')).toMatchObject({ success: false, error_code: 'storage_failed' })
+    await env.advance(1_000)
+    expect(await submit('b')).toMatchObject({ success: true })
     await env.advance(2_000)
     expect((await queue.jobs.stored('b'))?.state).toBe('waiting')
     await queue.jobs.cancel('b', 'no')

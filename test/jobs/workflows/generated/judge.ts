@@ -138,6 +138,10 @@ export class Judge {
     const { cancelledMs = Number.NaN, retriedMs = Number.POSITIVE_INFINITY } = seen
     const reset = records.filter((record) => this.#isReset(record)).map(({ name }) => name)
     const notes = records.flatMap(({ note }) => note ?? [])
+    // An inner step that was cancelled before its end begins anew if its outer step is repeated.
+    const cutShort = records.filter((one) => one.is_cancelled && one.inside !== undefined)
+    const mayBeginAnew = (step: string) =>
+      notes.includes('interrupted') && cutShort.some(({ name }) => name === step)
     for (const [step, ids] of jobs)
       if (ids.size > 1) throw new Violation('job submitted twice', step)
     for (const [at, one] of attempts.entries()) {
@@ -146,8 +150,8 @@ export class Judge {
         throw new Violation('step after cancel', step)
       if (!mayHaveLost(one)) checkCheckpoint(one, attempts)
       if (reset.includes(step)) continue
-      if (startedMs > (storedMs.get(`${step} ${attempt}`) ?? Number.NaN) + TRUSTED_MS)
-        throw new Violation('stored step ran again', step)
+      const isStored = startedMs > (storedMs.get(`${step} ${attempt}`) ?? Number.NaN) + TRUSTED_MS
+      if (isStored && !mayBeginAnew(step)) throw new Violation('stored step ran again', step)
       for (const earlier of attempts.slice(0, at).filter((other) => other.step === step)) {
         const isBusy =
           !earlier.isWaiting && (earlier.endedMs ?? Number.POSITIVE_INFINITY) > startedMs

@@ -180,6 +180,7 @@ export interface Unwrapped {
     | 'oldestDeadLetterAt'
     | 'openGroups'
     | 'purge'
+    | 'together'
     | 'reconfigure'
     | 'redrive'
     | 'shared'

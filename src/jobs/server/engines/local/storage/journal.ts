@@ -68,7 +68,7 @@ export class Journal {
   /** Recent deliveries. Each is recorded if its message is still in flight after `DELIVERY_MS`. */
   #delivered: StoredMessage[] = []
   #isClosed = false
-  readonly #write = (): Promise<void> => this.#writeRecent()
+  readonly #write = (): Promise<void> | undefined => this.#writeRecent()
 
   constructor(env: Env, queue: string, { nowMs, storage }: QueuePlace) {
     this.#env = env
