@@ -7,8 +7,9 @@ import { createNode } from '../../../src/index.ts'
 import { NodeKeeper } from '../../../src/integrations/next/node-keeper.ts'
 import { PostgresQueue } from '../../../src/jobs/server/engines/postgres/postgres-queue.ts'
 import { QUEUES_PRESETS, queueConfig } from '../../../src/jobs/server/front/config.ts'
+import { jobOptions } from '../../../src/jobs/server/front/jobs/job-store.ts'
 import { PostgresSchedules } from '../../../src/jobs/server/registry/postgres-schedules.ts'
-import type { PostgresQueueState } from '../../../src/jobs/storage/index.ts'
+import type { PostgresJobCounts, PostgresQueueState } from '../../../src/jobs/storage/index.ts'
 import { openPostgresStorage } from '../../../src/node/storage/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import {
@@ -103,6 +104,27 @@ describe.runIf(isPostgresNeeded)('a replica', () => {
       await expect.poll(async () => (await state()).waiting).toBe(1)
       expect((await queue.peek(9)).map(({ payload }) => payload.text)).toEqual(['"new"'])
     })
+  })
+
+  it('deletes nothing by options that another one has changed', async () => {
+    const { queue, state, store } = await open('options')
+    const { number } = queue
+    for (const id of ['dead', 'done'])
+      await queue.enqueue({ id, topic: 'q', payload: 1, options: jobOptions({}) })
+    await queue.receive({ subscriberId: 'c', max: 2 })
+    await queue.durably.reject('dead', 'c', { requeue: false })
+    await queue.jobs.complete('done', 'c', undefined, '1')
+    await queue.enqueue({ topic: 'q', payload: 1 })
+    const stale = (await state()).config
+    await store.redefine(number, stale, `${stale} `)
+    const deleteBy = async (options: string) => {
+      const [counts] = (await store.jobs.count(number)) as [PostgresJobCounts]
+      const { kept } = await store.jobs.prune({ ...counts, options }, { seconds: 0, countMax: 9 })
+      const letters = await store.trimLetters(number, 0, options)
+      return [kept < counts.kept, letters, await store.expire(number, 0, options)]
+    }
+    expect(await deleteBy(stale)).toEqual([false, 0, 0])
+    expect(await deleteBy(`${stale} `)).toEqual([true, 1, 1])
   })
 
   describe('that another one overrules at once', () => {

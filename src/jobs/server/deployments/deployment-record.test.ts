@@ -37,10 +37,10 @@ describe('the record of deployments', () => {
     )
   })
 
-  it("lets no call of one application replace or push out another's deployments", () => {
+  it("lets no call of one application replace or push out another's deployments", async () => {
     const call = fc.record({ at: fc.nat(12), isScheduled: fc.boolean(), isSetUp: fc.boolean() })
     const calls = fc.array(fc.tuple(fc.constantFrom('shop', 'blog'), call, fc.nat(40_000_000)))
-    fc.assert(
+    await fc.assert(
       fc.property(calls, (all) => {
         let [record, beganMs] = [readRecord(undefined), 0]
         for (const [application, { at, ...how }, afterMs] of all) {

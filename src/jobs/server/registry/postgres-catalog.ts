@@ -392,8 +392,9 @@ export class PostgresCatalog implements QueueCatalog {
       const { isPassive, jobs: store } = this.#store
       if (found[0] && !isPassive) await retention.update(found[0].retention, store)
       for (const counts of found) {
-        const jobs = this.#numbered(counts.queue)?.jobs
-        await jobs?.review(isPassive ? counts : await jobs.prune(counts, retention.settings))
+        const { jobs, name = '' } = this.#numbered(counts.queue) ?? {}
+        const known = { ...counts, options: this.#appliedConfigs.get(name) }
+        await jobs?.review(isPassive ? counts : await jobs.prune(known, retention.settings))
       }
     } catch (error) {
       if (!this.open.isClosed) this.#log.debug(`jobs not reviewed: ${errorLine(error)}`)
@@ -455,6 +456,7 @@ export class PostgresCatalog implements QueueCatalog {
       if (this.#appliedConfigs.get(name) !== state.config)
         this.open.reconfigure(queue, this.#configOf(state))
       this.#appliedConfigs.set(name, state.config)
+      queue.engine.noteOptions(state.config)
       void queue.engine.polled(state, starts?.get(queue))
       if (this.#appliedRoutes.get(name) !== routes + shares) this.#applyRoutes(state)
       this.#schedules.polled(state)

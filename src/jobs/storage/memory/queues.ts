@@ -278,7 +278,8 @@ export class MemoryQueues implements QueueStore {
 
   addLetter(queue: string, { body, letter, sentMs }: NewLetter): number {
     const id = idAfter(this.#lastId, sentMs)
-    this.#find(queue).letters.set(id, { id, death: id, letter, body })
+    const of = this.#find(queue)
+    of.letters.set(id, { id, death: ++of.deaths, letter, body })
     this.#lastId = id
     return id
   }

@@ -13,6 +13,7 @@ import { DELIVERED_AT, IS_START, isClaimed } from './functions/fragments.ts'
 import { EVENTS, WITHOUT_MESSAGE } from './life-cycle.ts'
 import type { PostgresClaim } from './queue-store-types.ts'
 import { UNRESERVED } from './statements/dead-letters.ts'
+import { HAS_KNOWN_OPTIONS, type KnownOptions } from './statements/known-options.ts'
 
 export interface PostgresJob {
   readonly id: string
@@ -65,7 +66,8 @@ export interface PostgresStoredJob extends PostgresScannedJob {
   readonly scheduledMs: number | null
 }
 
-export interface PostgresJobCounts {
+/** The statement that counts leaves `options` to the caller, for pruning. */
+export interface PostgresJobCounts extends KnownOptions {
   readonly queue: number
   readonly blocked: number
   readonly suspended: number
@@ -524,7 +526,7 @@ const HAS_NO_HOLD = `(ended <= now() - interval '${JOB_HOLD_SECONDS} s' OR NOT E
  * that one round examines each held job only once.
  */
 export const pruneJobs = statement<
-  {
+  KnownOptions & {
     queue: number
     seconds: number
     fromMs: number
@@ -535,7 +537,7 @@ export const pruneJobs = statement<
   { readonly deleted: number; readonly dropped: number; readonly lastMs: number | null }
 >(`
   WITH gone AS (
-    DELETE FROM mpreg.job WHERE ctid = ANY (ARRAY(
+    DELETE FROM mpreg.job WHERE ${HAS_KNOWN_OPTIONS} AND ctid = ANY (ARRAY(
       SELECT ctid FROM mpreg.job j
       WHERE queue = @queue AND ended >= ${timeAt('@fromMs')}
         AND ended < greatest(now() - @seconds::float8 * interval '1 s', ${timeAt('@beforeMs')})
@@ -550,8 +552,10 @@ const FAILURES = `mpreg.job j WHERE queue + 0 = @queue AND ${IS_FAILURE}`
 const IS_OLD = "ended < now() - @seconds::float8 * interval '1 s'"
 
 /** Deletes a batch of the dead letters of old failed jobs. */
-export const expireLetters = statement<{ queue: number; seconds: number; max: number }>(`
-  DELETE FROM mpreg.message WHERE id = ANY (ARRAY(
+export const expireLetters = statement<
+  KnownOptions & { queue: number; seconds: number; max: number }
+>(`
+  DELETE FROM mpreg.message WHERE ${HAS_KNOWN_OPTIONS} AND id = ANY (ARRAY(
     SELECT letter.id
     FROM (SELECT name FROM ${FAILURES} AND ${IS_OLD} AND ${HAS_NO_HOLD} OFFSET 0) failure, LATERAL (
       SELECT id FROM mpreg.message
@@ -561,14 +565,14 @@ export const expireLetters = statement<{ queue: number; seconds: number; max: nu
 
 /** Deletes a batch of the failed jobs beyond their limits that have no dead letter and no hold. */
 export const pruneFailures = statement<
-  { queue: number; seconds: number; countMax: number; max: number },
+  KnownOptions & { queue: number; seconds: number; countMax: number; max: number },
   Name
 >(`
   WITH failure AS MATERIALIZED (
     SELECT ctid AS tid, ended, row_number() OVER (ORDER BY ended DESC, name DESC) AS place
     FROM ${FAILURES}
       AND NOT EXISTS (SELECT FROM mpreg.message WHERE queue = j.queue AND name = j.name OFFSET 0))
-  DELETE FROM mpreg.job WHERE ctid = ANY (ARRAY(
+  DELETE FROM mpreg.job WHERE ${HAS_KNOWN_OPTIONS} AND ctid = ANY (ARRAY(
     SELECT locked.tid FROM failure, LATERAL (
       SELECT ctid AS tid FROM mpreg.job j
       WHERE ctid = failure.tid AND ended IS NOT DISTINCT FROM failure.ended AND ${HAS_NO_HOLD}

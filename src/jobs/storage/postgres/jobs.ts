@@ -264,7 +264,7 @@ export class PostgresJobTables {
 
   /** Deletes the ended jobs beyond the limits that have no hold, in bounded batches. */
   async prune(
-    { kept, oldestSeconds, queue }: sql.PostgresJobCounts,
+    { kept, oldestSeconds, options, queue }: sql.PostgresJobCounts,
     { countMax, seconds }: { readonly seconds: number; readonly countMax: number },
     { sparesFailures = false } = {},
   ): Promise<{ readonly kept: number; readonly dropped: number }> {
@@ -272,7 +272,7 @@ export class PostgresJobTables {
     if (kept <= countMax && (oldestSeconds ?? 0) < seconds) return total
     const [oldest] =
       kept > countMax ? await sql.oldestKept(this.#query, { queue, keptMax: countMax }) : []
-    const limits = { queue, seconds, beforeMs: oldest?.ms ?? 0, max: JOBS_PRUNED_AT_ONCE }
+    const limits = { queue, options, seconds, beforeMs: oldest?.ms ?? 0, max: JOBS_PRUNED_AT_ONCE }
     for (let fromMs = 0; ;) {
       const [batch] = await sql.pruneJobs(this.#query, { ...limits, fromMs, sparesFailures })
       const { deleted = 0, dropped = 0, lastMs } = batch ?? {}
@@ -285,12 +285,12 @@ export class PostgresJobTables {
 
   /** Deletes the failed jobs that {@link prune} has spared for long enough. Returns their ids. */
   async pruneFailures(
-    { kept, oldestSeconds, queue }: sql.PostgresJobCounts,
+    { kept, oldestSeconds, options, queue }: sql.PostgresJobCounts,
     { countMax, expiresLetters, seconds }: FailureLimits,
   ): Promise<string[]> {
     const ids: string[] = []
     const hasOld = (oldestSeconds ?? 0) >= seconds
-    const limits = { queue, seconds, countMax, max: JOBS_PRUNED_AT_ONCE }
+    const limits = { queue, options, seconds, countMax, max: JOBS_PRUNED_AT_ONCE }
     for (let isMore = hasOld || kept > countMax; isMore;) {
       if (hasOld && expiresLetters) await sql.expireLetters(this.#query, limits)
       const deleted = await sql.pruneFailures(this.#query, limits)

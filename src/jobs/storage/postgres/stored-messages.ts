@@ -38,9 +38,14 @@ export abstract class StoredMessages {
   // --- waiting messages ---
 
   /** Removes messages that have waited longer than their lifetime, and returns their number. */
-  async expire(queue: number, lifetimeSeconds: number): Promise<number> {
+  async expire(queue: number, lifetimeSeconds: number, options?: string): Promise<number> {
     return (
-      await backlog.expireMessages(this.#query, { ...this.cursors.bounds, queue, lifetimeSeconds })
+      await backlog.expireMessages(this.#query, {
+        ...this.cursors.bounds,
+        queue,
+        lifetimeSeconds,
+        options,
+      })
     ).length
   }
 
@@ -143,8 +148,8 @@ export abstract class StoredMessages {
   }
 
   /** Removes dead letters that no move has reserved, and returns their number. */
-  async removeLetters(queue: number, ids: readonly string[]): Promise<number> {
-    return (await deadLetters.deleteLetters(this.#query, { queue, ids })).length
+  async removeLetters(queue: number, ids: readonly string[], options?: string): Promise<number> {
+    return (await deadLetters.deleteLetters(this.#query, { queue, ids, options })).length
   }
 
   /**
@@ -192,8 +197,8 @@ export abstract class StoredMessages {
   }
 
   /** Drops all but the newest dead letters, and returns how many it dropped. */
-  async trimLetters(queue: number, kept: number): Promise<number> {
-    return (await deadLetters.pruneLetters(this.#query, { queue, kept })).length
+  async trimLetters(queue: number, kept: number, options?: string): Promise<number> {
+    return (await deadLetters.pruneLetters(this.#query, { queue, kept, options })).length
   }
 
   /**

@@ -162,27 +162,10 @@ function isLight([, method, , changes]: Call): boolean {
 export function openEngine(options: SqliteOptions) {
   const { synchronous, writeAheadLog } = options
   const { close, path, remarks, tables, undo } = openFile(options)
-  const { begin, commit, db, limit, queues, stores, writeBack } = tables
+  const { db, limit, queues, writeBack } = tables
+  const { commitAll, transact } = createTransactions(tables, undo)
   const fence = new ChangeFence()
   const isWaiting = synchronous === 'FULL' || synchronous === 'EXTRA'
-
-  /**
-   * Runs `work` atomically. On failure, both the database and the in-memory state are rolled back.
-   */
-  function transact<T>(work: () => T): T {
-    try {
-      begin.run()
-      const result = work()
-      commit.run()
-      return result
-    } catch (error) {
-      if (db.isTransaction) db.exec('ROLLBACK')
-      for (const step of undo.reverse()) step()
-      throw error
-    } finally {
-      undo.length = 0
-    }
-  }
 
   /**
    * Retries a failed group so that one failing call does not undo the others. New messages are
@@ -202,6 +185,82 @@ export function openEngine(options: SqliteOptions) {
       if (isFull(answer)) full = answer
       return answer
     })
+  }
+
+  /**
+   * Runs a group of calls as one transaction. The result for a failed call is the error that it
+   * threw.
+   */
+  function run(calls: readonly Call[]): EngineAnswer[] {
+    if (calls.every((call) => fence.refusalOf(call) === undefined)) return runAdmitted(calls)
+    return calls.length > 1 ? apart(calls) : calls.map((call) => ({ error: fence.refusalOf(call) }))
+  }
+
+  function runAdmitted(calls: readonly Call[]): EngineAnswer[] {
+    const mayWait = isWaiting && writeAheadLog && calls.every(isLight)
+    if (mayWait) db.exec('PRAGMA synchronous = NORMAL')
+    try {
+      limit.refresh()
+      const answers = commitAll(calls)
+      for (const call of calls) fence.succeeded(call)
+      writeBack?.committed(calls)
+      return answers
+    } catch (error) {
+      if (calls.length > 1) return apart(calls)
+      if (primaryCode(error) === CORRUPT) noteDamage(path)
+      const failure = storageError(error, path)
+      fence.failed(calls[0] as Call, failure)
+      return [{ error: failure }]
+    } finally {
+      if (mayWait) db.exec(`PRAGMA synchronous = ${synchronous}`)
+    }
+  }
+
+  return {
+    path,
+    remarks,
+    run,
+    status(): StorageStatus {
+      // Other programs can use or free disk space even while this storage writes nothing.
+      limit.refresh()
+      const row = db.prepare('PRAGMA synchronous').get() as { synchronous: number }
+      const isDamaged = hasNotedDamage(path)
+      return { ...limit.read(), synchronous: LEVELS[row.synchronous], isDamaged }
+    },
+    scrub: () => answerFrom(path, () => scrubStep(tables, () => transact(() => queues.tidy()))),
+    /** Does one batch of background cleanup. Returns true if there is more to do. */
+    tidy(): boolean {
+      try {
+        return queues.hasEnded && transact(() => queues.tidy())
+      } catch {
+        // No caller is waiting for the cleanup, so it can be retried later.
+        return false
+      }
+    },
+    close,
+  }
+}
+
+/** @param undo Collects the steps that roll back in-memory state if a transaction fails. */
+function createTransactions(tables: ReturnType<typeof openTables>, undo: (() => void)[]) {
+  const { begin, commit, db, limit, queues, stores } = tables
+
+  /**
+   * Runs `work` atomically. On failure, both the database and the in-memory state are rolled back.
+   */
+  function transact<T>(work: () => T): T {
+    try {
+      begin.run()
+      const result = work()
+      commit.run()
+      return result
+    } catch (error) {
+      if (db.isTransaction) db.exec('ROLLBACK')
+      for (const step of undo.reverse()) step()
+      throw error
+    } finally {
+      undo.length = 0
+    }
   }
 
   /** Runs the calls in order. Consecutive new messages for the same queue are inserted together. */
@@ -240,56 +299,7 @@ export function openEngine(options: SqliteOptions) {
     }
   }
 
-  /**
-   * Runs a group of calls as one transaction. The result for a failed call is the error that it
-   * threw.
-   */
-  function run(calls: readonly Call[]): EngineAnswer[] {
-    const [first] = calls as [Call]
-    if (calls.some((call) => fence.refusalOf(call) !== undefined))
-      return calls.length > 1 ? apart(calls) : [{ error: fence.refusalOf(first) }]
-    const mayWait = isWaiting && writeAheadLog && calls.every(isLight)
-    if (mayWait) db.exec('PRAGMA synchronous = NORMAL')
-    try {
-      limit.refresh()
-      const answers = commitAll(calls)
-      for (const call of calls) fence.succeeded(call)
-      writeBack?.committed(calls)
-      return answers
-    } catch (error) {
-      if (calls.length > 1) return apart(calls)
-      if (primaryCode(error) === CORRUPT) noteDamage(path)
-      const failure = storageError(error, path)
-      fence.failed(first, failure)
-      return [{ error: failure }]
-    } finally {
-      if (mayWait) db.exec(`PRAGMA synchronous = ${synchronous}`)
-    }
-  }
-
-  return {
-    path,
-    remarks,
-    run,
-    status(): StorageStatus {
-      // Other programs can use or free disk space even while this storage writes nothing.
-      limit.refresh()
-      const row = db.prepare('PRAGMA synchronous').get() as { synchronous: number }
-      const isDamaged = hasNotedDamage(path)
-      return { ...limit.read(), synchronous: LEVELS[row.synchronous], isDamaged }
-    },
-    scrub: () => answerFrom(path, () => scrubStep(tables, () => transact(() => queues.tidy()))),
-    /** Does one batch of background cleanup. Returns true if there is more to do. */
-    tidy(): boolean {
-      try {
-        return queues.hasEnded && transact(() => queues.tidy())
-      } catch {
-        // No caller is waiting for the cleanup, so it can be retried later.
-        return false
-      }
-    },
-    close,
-  }
+  return { commitAll, transact }
 }
 
 function scrubStep({ queues, scrubber }: ReturnType<typeof openTables>, tidy: () => void) {

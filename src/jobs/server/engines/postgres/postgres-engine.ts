@@ -310,6 +310,11 @@ export class PostgresEngine implements QueueEngine {
     }
   }
 
+  /** Called with the stored text of the options once the queue has those options. */
+  noteOptions(text: string): void {
+    this.#rows.storedOptions = text
+  }
+
   noteDefinition({ firstConfig, isPaused }: PostgresQueueDefinition): void {
     const { state } = this.#rows
     if (firstConfig !== this.#firstConfig && firstConfig !== null)
@@ -384,7 +389,7 @@ export class PostgresEngine implements QueueEngine {
     const { counts, number, state, store } = this.#rows
     const { message_ttl_seconds: ttl } = state.config
     if (ttl === null || counts.waiting === 0) return
-    const expired = await store.expire(number, ttl)
+    const expired = await store.expire(number, ttl, this.#rows.storedOptions)
     if (expired === 0) return
     counts.add('waiting', -expired)
     state.tally.expired(expired)

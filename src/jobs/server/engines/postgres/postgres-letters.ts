@@ -77,18 +77,18 @@ export class PostgresLetters {
   }
 
   async #prune(): Promise<void> {
-    const { counts, number, state, store } = this.#rows
+    const { counts, number, state, store, storedOptions } = this.#rows
     const { dead_letters_max: limit, enable_dead_letter_queue: isEnabled } = state.config
     const max = Math.max(limit ?? Number.POSITIVE_INFINITY, this.#limitToKeep)
     if (this.#unwanted.length > 0) {
       const ids = [...this.#unwanted]
-      const removed = await store.removeLetters(number, ids)
+      const removed = await store.removeLetters(number, ids, storedOptions)
       this.#unwanted = this.#unwanted.slice(ids.length)
       counts.add('dead', -removed)
       state.tally.droppedFailures(removed)
     }
     if (counts.dead > max) {
-      const dropped = await store.trimLetters(number, max)
+      const dropped = await store.trimLetters(number, max, storedOptions)
       counts.add('dead', -dropped)
       state.tally.droppedLetters(dropped, max)
     }

@@ -17,6 +17,8 @@ export interface PostgresRows {
   readonly absences: KnownAbsences
   readonly recentJobs: RecentJobs
   readonly slots: PostgresSlots
+  /** The stored text of the queue's options. See `KnownOptions`. */
+  storedOptions?: string
 }
 
 type RowState = 'waiting' | 'held' | 'inFlight' | 'dead'

@@ -5,6 +5,7 @@ import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { PARKING_LOCK } from '../key-schema.ts'
 import { EVENT_COLUMNS, EVENTS, jobsIn } from '../life-cycle.ts'
 import type { PostgresChoice, PostgresWaiting } from '../queue-store-types.ts'
+import { HAS_KNOWN_OPTIONS, type KnownOptions } from './known-options.ts'
 import { DELAYED, READY } from './message-states.ts'
 import { type Bounds, locked, readyIn, spansOf, TIMED } from './spans.ts'
 
@@ -41,8 +42,10 @@ const EXPIRED_IDS = `
       ${locked('old.tid', 'consumers IS NULL AND died IS NULL')}
     LIMIT ${EXPIRED_AT_ONCE}`
 
-export const expireMessages = statement<Bounds & { queue: number; lifetimeSeconds: number }>(`
-  ${deleting('expire', `id = ANY (ARRAY(${EXPIRED_IDS}))`)}
+export const expireMessages = statement<
+  Bounds & KnownOptions & { queue: number; lifetimeSeconds: number }
+>(`
+  ${deleting('expire', `${HAS_KNOWN_OPTIONS} AND id = ANY (ARRAY(${EXPIRED_IDS}))`)}
   SELECT id FROM deleted`)
 
 export const peekMessages = statement<Bounds & { queue: number; max: number }, PostgresWaiting>(`

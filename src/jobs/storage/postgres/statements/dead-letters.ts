@@ -11,6 +11,7 @@ import { OWN_DELIVERIES_MAX } from '../functions/fragments.ts'
 import { enqueueRedriven, REDRIVEN_COLUMNS } from '../life-cycle.ts'
 import type { PostgresLetter, PostgresLetterNote, PostgresMessage } from '../queue-store-types.ts'
 import type { MovedIds } from './backlog.ts'
+import { HAS_KNOWN_OPTIONS, type KnownOptions } from './known-options.ts'
 import { DEAD } from './message-states.ts'
 
 /** The values of the column `reason_code`, by the words in `reason`. */
@@ -51,10 +52,10 @@ export const listLetterErrors = statement<{ queue: number; after: string }, Post
   ORDER BY died, letter.id
   LIMIT ${LETTERS_AT_ONCE}`)
 
-export const deleteLetters = statement<{ queue: number; ids: readonly string[] }>(`
+export const deleteLetters = statement<KnownOptions & { queue: number; ids: readonly string[] }>(`
   DELETE FROM mpreg.message
   WHERE queue = @queue AND name = ANY (@ids::text[]) AND ${DEAD}
-    AND ${UNRESERVED}
+    AND ${UNRESERVED} AND ${HAS_KNOWN_OPTIONS}
   RETURNING id`)
 
 export const reserveLetters = statement<MovedIds & { seconds: number }, PostgresLetter>(`
@@ -91,11 +92,11 @@ export const insertLetter = statement<
     ARRAY(SELECT json_array_elements_text(@consumers::json)), to_timestamp(@diedAt::float8)
   ON CONFLICT (queue, name) DO NOTHING`)
 
-export const pruneLetters = statement<{ queue: number; kept: number }>(`
+export const pruneLetters = statement<KnownOptions & { queue: number; kept: number }>(`
   DELETE FROM mpreg.message
   WHERE id = ANY (ARRAY(
     SELECT id FROM mpreg.message
-    WHERE queue = @queue AND ${DEAD}
+    WHERE queue = @queue AND ${DEAD} AND ${HAS_KNOWN_OPTIONS}
     ORDER BY died DESC, id DESC
     OFFSET @kept
     FOR UPDATE SKIP LOCKED))
