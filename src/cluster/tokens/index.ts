@@ -5,7 +5,7 @@
 
 export { keyFormOf } from './key-forms.ts'
 export type { NodeTokens } from './node-tokens.ts'
-export { endWithTokens, signedTokenReader } from './token-connections.ts'
+export { endWithdrawn, endWithTokens, signedTokenReader } from './token-connections.ts'
 export { TokenKeys } from './token-keys.ts'
 export { TokenRenewals } from './token-renewals.ts'
 export { mergedTokenRows, ownTokenRows } from './token-rows.ts'

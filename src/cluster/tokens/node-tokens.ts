@@ -159,9 +159,9 @@ export class NodeTokens {
     const { expiresAt = at + TOKEN_DAYS_MAX * DAY_SECONDS, name = '' } = this.#known.get(id) ?? {}
     // `by` is truncated, because other nodes reject a list that contains a longer name.
     const revoked = { id, name, by: by.slice(0, REVOKER_MAX), at, expires_at: expiresAt }
-    const { added, stored } = this.#revocations.add([revoked])
-    if (added.length === 0 && this.refusalOf({ id, name, expiresAt }) === undefined)
+    if (this.#revocations.isFull() && this.refusalOf({ id, name, expiresAt }) === undefined)
       throw new Error(REVOCATIONS_FULL)
+    const { added, stored } = this.#revocations.add([revoked])
     this.#exchange?.spread(added)
     this.#reportRevoked(added)
     await stored

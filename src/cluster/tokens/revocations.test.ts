@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { logLines } from '../../../test/support/log-lines.ts'
 import { createVirtualEnv } from '../../core/base/index.ts'
-import { REVOCATIONS_FULL, Revocations } from './revocations.ts'
+import { Revocations } from './revocations.ts'
 
 const NOW = 1_700_000_000
 const ending = (seconds: number, id = String(seconds)) => ({
@@ -29,16 +29,16 @@ describe('the list of revocations', () => {
     expect([revocations.add(given).added, lines]).toEqual([[], []])
   })
 
-  it('holds 10,000 tokens, reports those beyond, and makes room by forgetting expired ones', async () => {
+  it('is full at 10,000 tokens but drops none, and makes room by forgetting expired ones', async () => {
     const { env, lines, revocations } = start()
     revocations.add(Array.from({ length: 9_998 }, (_, at) => ending(1, `n${at}`)))
     revocations.add([ending(0)])
     await env.advance(60_000)
     revocations.add([ending(100)])
     expect([revocations.of('0'), lines]).toEqual([ending(0), []])
-    expect(revocations.add([ending(101), ending(102), ending(103)]).added).toEqual([ending(101)])
-    expect([revocations.of('0'), revocations.all.length]).toEqual([undefined, 10_000])
-    expect(lines).toEqual([`error 2 revoked tokens are still accepted: ${REVOCATIONS_FULL}`])
+    expect(revocations.add([ending(101), ending(102), ending(103)]).added).toHaveLength(3)
+    expect([revocations.of('0'), revocations.all.length]).toEqual([undefined, 10_002])
+    expect([revocations.isFull(), lines]).toEqual([true, []])
   })
 
   it('loads what is stored, and stores a token until a minute after its expiry', async () => {

@@ -76,14 +76,17 @@ export class Revocations {
         endsAt < now + LIFE_SECONDS_MAX,
     )
     if (this.#revoked.size + added.length > REVOCATIONS_MAX) this.#pruneExpired(now)
-    const room = REVOCATIONS_MAX - this.#revoked.size
-    if (added.length > room)
-      this.#log.error(
-        `${added.length - room} revoked tokens are still accepted: ${REVOCATIONS_FULL}`,
-      )
-    const taken = added.slice(0, room)
-    for (const one of taken) this.#revoked.set(one.id, one)
-    return { added: taken, stored: this.#store(taken) }
+    for (const one of added) this.#revoked.set(one.id, one)
+    return { added, stored: this.#store(added) }
+  }
+
+  /**
+   * Returns whether this node may revoke no further token. The revocations of other nodes are added
+   * even then, because those nodes have confirmed them within their own limit.
+   */
+  isFull(): boolean {
+    if (this.#revoked.size >= REVOCATIONS_MAX) this.#pruneExpired(this.#env.clock.wall())
+    return this.#revoked.size >= REVOCATIONS_MAX
   }
 
   /** Stores all revocations, because a restored database lacks the latest ones. */

@@ -8,6 +8,11 @@ import type { AccessOptions, Connection } from '../../core/transport/index.ts'
 import type { NodeTokens } from './node-tokens.ts'
 import type { TokenRenewals } from './token-renewals.ts'
 
+interface Session {
+  readonly connection: Connection
+  disconnect(reason: string): void
+}
+
 /** How often connections are checked for expired tokens. */
 const CHECK_MS = 10_000
 
@@ -38,7 +43,7 @@ export function signedTokenReader(
 export function endWithTokens(
   timers: Env['timers'],
   tokens: NodeTokens,
-  open: () => Iterable<{ readonly connection: Connection; disconnect(reason: string): void }>,
+  open: () => Iterable<Session>,
   renewals?: TokenRenewals,
 ): Cancel {
   function check(): void {
@@ -55,5 +60,14 @@ export function endWithTokens(
   const stops = [tokens.observe(check), timers.every(CHECK_MS, check)]
   return () => {
     for (const stop of stops) stop()
+  }
+}
+
+/** Closes the connections of clients whose token has left `auth_token_file`. */
+export function endWithdrawn(open: Iterable<Session>, names: readonly string[]): void {
+  for (const session of open) {
+    const { method, name = '', role, token } = session.connection.identity
+    const isStatic = method === 'bearer' && role === 'client' && token === undefined
+    if (isStatic && names.includes(name)) session.disconnect('the token was withdrawn')
   }
 }

@@ -26,7 +26,6 @@ const CLIENT_CLAIMS = ['azp', 'client_id']
 export class JwtLogins {
   readonly #env: Env
   readonly #options: JwtOptions
-  readonly #warnings = new Set<string>()
   /** The library is loaded at the first login, so that it does not delay the node's start. */
   #loaded: Promise<{ readonly jose: Jose; readonly keys: JWTVerifyGetKey }> | undefined
 
@@ -44,43 +43,28 @@ export class JwtLogins {
     const problem = this.#purposeProblem(verified)
     if (problem !== undefined) throw new LoginRefusedError(problem)
     const { payload: claims } = verified
-    const { exp, iat = 0, sub: id } = claims
+    const { exp, iat, sub: id } = claims
     if (typeof id !== 'string') throw new LoginRefusedError('the "sub" claim must be a string')
-    this.#warnOfGaps(claims)
     const rights = await grant({ id, claims })
     return rights ? { ...rights, id, expiresAt: exp, issuedAt: iat } : undefined
   }
 
   /** Returns why a genuine token is not a login for this application, if it is not. */
   #purposeProblem({ payload, protectedHeader }: JWTVerifyResult): string | undefined {
-    const { audience, claims = {} } = this.#options
+    const { audience, claims, jwksUrl } = this.#options
     if (EVENT_TYPE.test(String(protectedHeader.typ)) || LOGOUT_EVENT in Object(payload.events))
       return 'the token announces an event, such as a logout, and is not a login'
     if (payload.aud !== undefined && audience === undefined)
       return "the token names an audience, and the option 'audience' is not set"
+    // A provider signs the tokens of all its applications with the same keys.
+    const client = CLIENT_CLAIMS.find((name) => name in payload)
+    if (client !== undefined && jwksUrl !== undefined && (audience ?? claims) === undefined)
+      return `the token names an application in "${client}", and the option 'claims' does not list yours`
     const [wrong] =
-      Object.entries(claims).find(
+      Object.entries(claims ?? {}).find(
         ([name, allowed]) => ![allowed].flat().some((value) => value === payload[name]),
       ) ?? []
     return wrong && `the token is not valid: unexpected "${wrong}" claim value`
-  }
-
-  #warnOfGaps(payload: JWTPayload): void {
-    const { audience, claims, jwksUrl } = this.#options
-    if (payload.iat === undefined)
-      this.#warnOnce(
-        'a token has no "iat" claim, so users.revoke also refuses the tokens that are issued after it. Let the issuer add that claim',
-      )
-    const client = CLIENT_CLAIMS.find((name) => name in payload)
-    if (client !== undefined && jwksUrl !== undefined && (audience ?? claims) === undefined)
-      this.#warnOnce(
-        `tokens for any application of this issuer are accepted, unless 'grant' checks their "${client}" claim. List your applications in the option jwt.claims`,
-      )
-  }
-
-  #warnOnce(line: string): void {
-    if (!this.#warnings.has(line)) this.#env.log.scope('server').warn(line)
-    this.#warnings.add(line)
   }
 
   async #verify(text: string): Promise<JWTVerifyResult> {

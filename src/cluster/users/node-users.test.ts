@@ -4,7 +4,7 @@ import { createVirtualEnv, type Env } from '../../core/base/index.ts'
 import type { UserOrder } from '../../core/wire/index.ts'
 import { type AdmittedLogin, Logins } from './logins.ts'
 import { NodeUsers, type UserConnection } from './node-users.ts'
-import { ORDERS_MAX } from './user-orders.ts'
+import { ENDLESS_MAX, ENDLESS_MS, ORDERS_MAX } from './user-orders.ts'
 import type { UserGrant, UserOptions } from './users-api.ts'
 
 const NOW = 1_700_000_000
@@ -86,18 +86,46 @@ describe('an order', () => {
     expect(users.connectionRefusal(login)).toEqual({ status: 401, reason: 'gone' })
   })
 
-  it('that does not fit is reported to its author, and is not passed on by others', async () => {
-    const { receive, told, users } = await start()
+  it('that does not fit is reported to its author, but that of another node is kept', async () => {
+    const { receive, statusOf, told, users } = await start()
     for (let at = 0; at < ORDERS_MAX; at++) receive('first', revocation(`${at}`))
     told.length = 0
     receive('first', revocation('ada'))
-    expect(told).toEqual([])
-    expect(() => users.revoke('ada')).toThrow('20000 revocations are in force')
-    expect(() => users.disconnect('ada')).not.toThrow()
+    expect([told, await statusOf(ADA)]).toEqual([['second'], 401])
+    expect(() => users.revoke('bob')).toThrow('20000 revocations are in force')
+    expect(() => users.disconnect('bob')).not.toThrow()
+  })
+
+  it('without an end leaves room for those that end, and takes the place of an older one', async () => {
+    const { receive, statusOf, users, virtual } = await start()
+    for (let at = 0; at < ENDLESS_MAX; at++)
+      receive('first', { ...revocation(`${at}`), lifetime_ms: ENDLESS_MS })
+    await virtual.advance(5_000)
+    expect(() => users.revoke('ada')).toThrow(/10000 revocations without an end.*'seconds'/)
+    void users.revoke('ada', { seconds: 60 })
+    void users.revoke('7')
+    await virtual.advance(1)
+    const issuedAt = NOW + 1
+    expect([await statusOf(ADA), await statusOf({ id: '7', issuedAt })]).toEqual([401, 401])
+  })
+
+  it('to revoke refuses an old token for good, and admits a newer one', async () => {
+    const { statusOf, users, virtual } = await start()
+    void users.revoke('ada')
+    await virtual.advance(20 * 365 * 86_400_000)
+    expect([await statusOf(ADA), await statusOf({ ...ADA, issuedAt: NOW + 1 })]).toEqual([401, 200])
+  })
+
+  it('to revoke refuses a login without issuedAt, and the log says what it needs', async () => {
+    const { lines, statusOf, users, virtual } = await start()
+    void users.revoke('ada', { seconds: 60 })
+    users.disconnect('bob')
+    await virtual.advance(5_000)
+    expect([await statusOf({ id: 'ada' }), await statusOf({ id: 'bob' })]).toEqual([401, 200])
+    expect(lines.join()).toContain('return issuedAt from authenticate')
   })
 
   it.each([
-    [{}, 86_400],
     [{ seconds: 100 }, 100],
     [{ seconds: 100, clockSkewSeconds: 60 }, 160],
   ])('to revoke with %j lasts %i seconds', async (options, seconds) => {
@@ -125,7 +153,17 @@ describe('an order', () => {
     users.disconnect('bob')
     receive('first', revocation('eve'))
     expect([...rows.values()].map((row) => JSON.parse(row).user)).toEqual(['ada', 'eve'])
-    expect(expiries).toEqual([86_400, 60])
+    expect(expiries).toEqual([ENDLESS_MS / 1000, 60])
+  })
+
+  it('expires in the storage once a later one without an end is stored', async () => {
+    const { expiries, users, virtual } = await start({}, new Map())
+    await users.restore()
+    void users.revoke('ada')
+    await virtual.advance(5_000)
+    void users.revoke('ada')
+    await virtual.advance(0)
+    expect(expiries).toEqual([ENDLESS_MS / 1000, ENDLESS_MS / 1000 + 5, 5])
   })
 
   it('that another replica has stored is read within ten seconds, until the stop', async () => {

@@ -40,7 +40,7 @@ import type { AdmittedLogin, Limits, Logins } from './logins.ts'
 import { RunVerdicts } from './run-verdicts.ts'
 import { REVOCATIONS, StoredRevocations } from './stored-revocations.ts'
 import { UserErrors } from './user-errors.ts'
-import { type KeptOrder, ORDERS_MAX, UserOrders } from './user-orders.ts'
+import { ENDLESS_MAX, ENDLESS_MS, type KeptOrder, ORDERS_MAX, UserOrders } from './user-orders.ts'
 import type { Login, RevokeOptions, UserOrderOptions, Users } from './users-api.ts'
 
 /** One connection of a user. */
@@ -81,7 +81,10 @@ const SWEEP_MS = 1_000
 const READS_AHEAD_MS = 3_000
 /** A node that is cut off for up to this time still gets an order when its link returns. */
 const ORDER_LIFETIME_MS = 300_000
-const REVOCATION_SECONDS = 86_400
+const FULL_ADVICE = {
+  endless: `${ENDLESS_MAX} revocations without an end are in force. Give the lifetime of your tokens as the option 'seconds'`,
+  all: `${ORDERS_MAX} revocations are in force. Use shorter-lived tokens and the option 'seconds'`,
+} as const
 /** How often a replica reads the revocations of replicas that it may be unable to reach. */
 const REREAD_MS = 10_000
 /** A timer may fire slightly before the wall clock has reached its time. */
@@ -145,12 +148,12 @@ export class NodeUsers implements Users {
   revoke(userId: string, options: RevokeOptions = {}): Promise<void> {
     check('revoke', { userId }, options, { seconds: is.count, clockSkewSeconds: skewRule })
     const { clock, timers } = this.#env
-    const { clockSkewSeconds = 0, seconds = REVOCATION_SECONDS } = options
+    const { clockSkewSeconds = 0, seconds } = options
     const now = clock.wall()
     const issuedUntil = this.#latestIssue(userId, now + clockSkewSeconds, clock.monotonic())
     const stored = this.#give(userId, options.reason ?? 'the login was revoked', {
       issued_until: issuedUntil,
-      lifetime_ms: (seconds + clockSkewSeconds) * 1000,
+      lifetime_ms: seconds === undefined ? ENDLESS_MS : (seconds + clockSkewSeconds) * 1000,
     })
     // Issuers round `iat` down to whole seconds, so a token counts as newer only in the next one.
     const waitMs = (Math.floor(issuedUntil) + 1 - now) * 1000 + TIMER_MARGIN_MS
@@ -390,6 +393,14 @@ export class NodeUsers implements Users {
 
   #loginRefusal(login: AdmittedLogin): LoginRefusal | undefined {
     const ended = this.endOf(login)
+    if (ended?.code === 'revoked' && login.issuedAt === undefined)
+      this.#once.log('undated', (more) =>
+        this.#env.log
+          .scope('server')
+          .warn(
+            `a revoked user cannot log in again, because the login does not say when it was issued: return issuedAt from authenticate, or let the issuer of your tokens add the claim "iat"${more}`,
+          ),
+      )
     if (ended !== undefined) return ended
     const account = this.#accountOf(login)
     // The latest login decides the limits, for example after the user has changed their plan.
@@ -409,12 +420,17 @@ export class NodeUsers implements Users {
       lifetime_ms: ORDER_LIFETIME_MS,
       ...more,
     }
-    const isKept = this.#carryOut(order)
+    const limit = order.issued_until === undefined ? undefined : this.#orders.limitAgainst(order)
+    if (limit !== undefined) {
+      void this.#give(user, reason, {})
+      throw new TooManyRevocationsError(
+        `the user was disconnected, but their tokens are not refused: ${FULL_ADVICE[limit]}`,
+      )
+    }
+    const replaced = this.#orders.replacedBy(order)
+    this.#carryOut(order)
     this.#exchange?.spread([order])
-    if (isKept || order.issued_until === undefined) return this.#stored?.write(order)
-    throw new TooManyRevocationsError(
-      `the user was disconnected, but their tokens are not refused: ${ORDERS_MAX} revocations are in force. Use shorter-lived tokens and the option 'seconds'`,
-    )
+    return this.#stored?.write(order, replaced)
   }
 
   /** Carries out the order of another node. Returns whether it is new and has been kept. */
@@ -423,8 +439,9 @@ export class NodeUsers implements Users {
     if (this.#orders.has(id)) return false
     const givenMs = this.#env.clock.monotonic() - ageMs
     const latest = issuedUntil && this.#latestIssue(user, issuedUntil, givenMs)
+    const replaced = this.#orders.replacedBy(order)
     if (!this.#carryOut(order)) return false
-    void this.#stored?.write(order)
+    void this.#stored?.write(order, replaced)
     // The other node did not know the tokens that are in use here.
     if (latest === undefined || latest === issuedUntil) return true
     const wider = { ...order, id: this.#env.random.ulid(), issued_until: latest }

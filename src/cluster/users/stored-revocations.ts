@@ -41,10 +41,17 @@ export class StoredRevocations {
    * Stores an order if it is a revocation. The promise may be ignored. It resolves when the order
    * is stored, and rejects if the node stops first.
    */
-  write(order: UserOrder): Promise<void> | undefined {
+  write(order: UserOrder, replaced: readonly UserOrder[] = []): Promise<void> | undefined {
     const { id, issued_until: at, lifetime_ms: lifetimeMs } = order
     if (at === undefined) return undefined
-    return this.#writes.put(id, JSON.stringify(order), at * 1000 + lifetimeMs).stored
+    const { stored } = this.#writes.put(id, JSON.stringify(order), at * 1000 + lifetimeMs)
+    // The replaced revocations expire only once this one is stored, so that a crash loses none.
+    const expireReplaced = () => {
+      const nowMs = this.#env.clock.wall() * 1000
+      for (const old of replaced) this.#writes.put(old.id, JSON.stringify(old), nowMs)
+    }
+    stored.then(expireReplaced, () => {})
+    return stored
   }
 
   stop(): Promise<void> {

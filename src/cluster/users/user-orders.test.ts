@@ -34,7 +34,7 @@ describe('the orders about users', () => {
         const { id, issuedAt, startedMs } = asked
         const [ending] =
           inForce.find(([, { givenMs, kind, user }]) => {
-            const isOldToken = typeof kind === 'number' && (issuedAt ?? 99) <= kind
+            const isOldToken = typeof kind === 'number' && (issuedAt ?? 0) <= kind
             return user === id && kind !== 'pattern' && (startedMs <= givenMs || isOldToken)
           }) ?? []
         const reason = () =>
@@ -52,7 +52,10 @@ describe('the orders about users', () => {
   it('make room at their limit, but never by dropping a revocation in force', () => {
     let nowMs = 0
     const orders = new UserOrders({ monotonic: () => nowMs })
-    const revoke = (id: string) => orders.add(kept(id, nowMs, { user: id, issued_until: 1 }))
+    function revoke(id: string): boolean {
+      const one = kept(id, nowMs, { user: id, issued_until: 1 })
+      return orders.limitAgainst(one.order) === undefined && orders.add(one)
+    }
     for (let at = 1; at < ORDERS_MAX; at++) revoke(`${at}`)
     orders.add(kept('disconnect', 0))
     expect([revoke('last'), orders.has('disconnect'), revoke('more')]).toEqual([true, false, false])

@@ -82,7 +82,10 @@ export interface UserGrant extends UserRightsGrant {
    * client has renewed its token. By default, the login lasts as long as the connection.
    */
   readonly expiresAt?: number | Date | undefined
-  /** When the login began, as a Date or in Unix seconds. {@link Users.revoke} needs it. */
+  /**
+   * When the login began, as a Date or in Unix seconds. Without it, a user cannot log in again for as
+   * long as {@link Users.revoke} is in force.
+   */
   readonly issuedAt?: number | Date | undefined
 }
 
@@ -97,7 +100,8 @@ export interface JwtOptions {
   readonly audience?: string | readonly string[] | undefined
   /**
    * Further claims that a token must have, each with its value or a list of allowed values. Use it
-   * if your provider names the application in `azp` or `client_id` instead of `aud`.
+   * if your provider names the application in `azp` or `client_id` instead of `aud`. If `grant`
+   * checks that claim, give an empty object.
    */
   readonly claims?:
     | Readonly<Record<string, string | number | boolean | readonly string[]>>
@@ -136,8 +140,8 @@ export interface Users {
    */
   disconnect(userId: string, options?: UserOrderOptions): void
   /**
-   * Like `disconnect`, but also refuses the user's logins that were issued until now. Nodes keep
-   * this in their storage, if they have one, and tell the nodes that join.
+   * Like `disconnect`, but also refuses the user's logins that were issued until now, or that have
+   * no `issuedAt`. Nodes keep this in their storage, if they have one, and tell the nodes that join.
    *
    * Await the result before you issue a new token. Tokens are dated in whole seconds, and those of
    * the current second are refused.
@@ -159,7 +163,7 @@ export interface UserOrderOptions {
 }
 
 export interface RevokeOptions extends UserOrderOptions {
-  /** How long the logins are refused. Give the lifetime of your tokens. Default: one day. */
+  /** How long the logins are refused. Give the lifetime of your tokens. Default: for good. */
   readonly seconds?: number | undefined
   /**
    * How far the issuer's clock may be ahead of this node's, up to 60. Tokens that are dated this

@@ -5,7 +5,7 @@
  * The data is never a single argument: a guard written for HTTP takes the data for its request, and
  * would believe a `user` or `headers` that the caller made up.
  */
-import { type CanActivate, HttpException, HttpStatus, Logger, type Type } from '@nestjs/common'
+import { type CanActivate, HttpException, HttpStatus, type Type } from '@nestjs/common'
 import type { ApplicationConfig, DiscoveryService } from '@nestjs/core'
 import { ExecutionContextHost } from '@nestjs/core/helpers/execution-context-host.js'
 import type { FunctionOptions } from '../../core/rpc/index.ts'
@@ -21,8 +21,6 @@ const REFUSALS: readonly number[] = [HttpStatus.UNAUTHORIZED, HttpStatus.FORBIDD
 export class Guards {
   readonly #config: ApplicationConfig
   readonly #runsGlobal: boolean | undefined
-  readonly #logger = new Logger('MpregModule')
-  #hasWarned = false
 
   /** @param runsGlobal the option `globalGuards` */
   constructor(config: ApplicationConfig, runsGlobal: boolean | undefined) {
@@ -32,7 +30,7 @@ export class Guards {
 
   /**
    * Returns the `authorize` hook that runs the guards of a method, or undefined if it has none.
-   * @throws InvalidOptionError for a guard that cannot be run
+   * @throws InvalidOptionError for a guard that cannot be run, or that would be skipped unasked
    */
   authorizerOf(provider: Provider, method: Method): FunctionOptions['authorize'] {
     const type: Type = provider.instance.constructor
@@ -54,10 +52,15 @@ export class Guards {
     }
   }
 
-  /** Subscribers and consumers have no caller whom a guard could refuse. */
-  warnIfIgnored(title: string, method: Method): void {
-    if (Reflect.hasMetadata(GUARDS, method))
-      this.#logger.warn(`The guards of ${title} do not run for events or queue messages`)
+  /**
+   * Checks a subscriber or a consumer. It has no caller whom a guard could refuse.
+   * @throws InvalidOptionError if the method or its class has a guard
+   */
+  demandNone(type: Type, name: string, method: Method): void {
+    if (![type, method].some((target) => Reflect.getMetadata(GUARDS, target)?.length > 0)) return
+    throw new InvalidOptionError(
+      `the guards of ${type.name}.${name} cannot run for events or queue messages: move the subscriber or consumer to a method and a class without @UseGuards, and limit who may publish or send with token_rights`,
+    )
   }
 
   #global(): readonly CanActivate[] {
@@ -67,10 +70,9 @@ export class Guards {
       if (scoped[0] !== undefined) throw unusable(scoped[0].name)
       return guards
     }
-    if (this.#runsGlobal === undefined && !this.#hasWarned && guards.length + scoped.length > 0) {
-      this.#hasWarned = true
-      this.#logger.warn(
-        'Global guards do not protect methods with @MpregFunction. Set globalGuards: true to run them, or false to silence this warning',
+    if (this.#runsGlobal === undefined && guards.length + scoped.length > 0) {
+      throw new InvalidOptionError(
+        'the application has global guards, which do not protect methods with @MpregFunction by themselves: give MpregModule the option globalGuards: true to run them, or false if those methods need none',
       )
     }
     return []

@@ -56,7 +56,7 @@ export class Handlers {
         const stop = connect(this.#node, { instance, name, method, authorizer })
         if (stop === undefined) continue
         this.#stops.push(stop)
-        this.#guards.warnIfIgnored(`${instance.constructor.name}.${name}`, method)
+        this.#guards.demandNone(instance.constructor, name, method)
       }
     }
   }

@@ -39,8 +39,8 @@ import { Handlers } from './handlers.ts'
  */
 export interface MpregModuleOptions extends HostedNodeOptions {
   /**
-   * Whether the application's global guards run before functions too. If it has any and this is not
-   * set, they do not run, and the start logs a warning.
+   * Whether the application's global guards run before functions too. An application that has both
+   * global guards and functions does not start until this is set.
    */
   readonly globalGuards?: boolean | undefined
 }

@@ -28,6 +28,13 @@ describe('access to the monitoring service', () => {
     }
   })
 
+  it('refuses a credential that has failed, also where none is needed', () => {
+    const revoked = { authorization: 'Bearer old', holder: { refusal: 'it was revoked' } }
+    for (const request of [{ authorization: 'Bearer wrong' }, { hasApiKey: true }, revoked])
+      expect(statusOf({ hasHolders: true }, request)).toBe(401)
+    expect(statusOf({ token: null }, { authorization: 'Bearer for-other-nodes' })).toBe(200)
+  })
+
   it('lets any client on this host read', () => {
     expect(statusOf({}, {})).toBe(200)
     expect(statusOf({}, { method: 'HEAD' })).toBe(200)

@@ -15,6 +15,8 @@
  * rebinding); the browser then sends that name as `Host`, so only names that cannot be somebody
  * else's are answered without the token.
  *
+ * A token that the node does not accept is refused, even where the request needs none.
+ *
  * A reverse proxy on this machine connects from a loopback address on behalf of anyone. A request
  * that shows signs of a proxy is therefore treated like one from another machine.
  */
@@ -51,6 +53,8 @@ export interface AccessRequest {
   /** The request has passed a reverse proxy. */
   readonly isProxied?: boolean
   readonly authorization: string | undefined
+  /** Whether the request has an `X-API-Key` header. */
+  readonly hasApiKey?: boolean
   /** The holder of the presented token, if it is a named token. */
   readonly holder?: FoundHolder
   /** The `Origin` header, which browsers send with cross-origin requests. */
@@ -84,6 +88,7 @@ export function createAccess({
   tokenRequired,
 }: AccessOptions) {
   const loopback = isLoopbackHost(host)
+  const usesToken = token !== null || readToken !== null || hasHolders
   const operators = secretOf(token)
   const readers = secretOf(readToken)
   // The `*` origin allows reads only, so it is not trusted for changes.
@@ -100,6 +105,13 @@ export function createAccess({
       (needed === 'reader' && readers.matches(shown)) ||
       hasRole(holder, needed)
     )
+  }
+
+  /** A node that has no token to compare with ignores the one that is presented. */
+  function hasFailed(request: AccessRequest): boolean {
+    const { authorization, hasApiKey = false, holder } = request
+    const isShown = (bearerOf(authorization) ?? holder) !== undefined || (hasApiKey && hasHolders)
+    return usesToken && isShown && !isAuthorized(request, 'reader')
   }
 
   function isFree(request: AccessRequest, reads: boolean): boolean {
@@ -121,7 +133,7 @@ export function createAccess({
 
   return {
     /** Whether any request may need a token. */
-    usesToken: token !== null || readToken !== null || hasHolders,
+    usesToken,
     /** Returns the caller's name for the audit log. */
     nameOf(
       request: Pick<AccessRequest, 'authorization' | 'holder' | 'host' | 'isProxied'>,
@@ -144,6 +156,10 @@ export function createAccess({
       const reads = READ_METHODS.has(method)
       if (needed === 'admin' || (tokenRequired && !isFree(request, reads)))
         throw refusalOf(request, needed)
+      if (hasFailed(request))
+        throw request.holder === undefined
+          ? new RequestRefusal(401, 'this is not a token of this node: send a valid one, or none')
+          : refusalOf(request, needed)
       const origins = reads || !tokenRequired ? allowedOrigins : trustedOrigins
       if (loopback) refuseForeignPage(request, host, origins)
       if (tokenRequired && !isLoopbackName(request.host)) throw refusalOf(request, needed)

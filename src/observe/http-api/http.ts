@@ -66,6 +66,7 @@ export function serveRoutes(app: FastifyInstance, deps: HttpDeps): void {
       host,
       isProxied: proxies.visitorOf(request.socket, request.headers).isProxied,
       authorization,
+      hasApiKey: 'x-api-key' in request.headers,
       holder: await holders.lookUp(request),
       origin,
       needsToken: needsToken === true,

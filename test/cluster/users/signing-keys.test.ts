@@ -184,16 +184,16 @@ describe('a signed token', () => {
       expect(await statusOf('a', { azp: 'app', verified: true, ...wrong })).toBe(401)
   })
 
-  it.each<[string, object, Partial<JwtOptions>, string[]]>([
-    ['an unchecked azp', { azp: 'web' }, {}, ['"azp"']],
-    ['an unchecked client_id', { client_id: 'web' }, {}, ['"client_id"']],
-    ['a checked azp', { azp: 'web' }, { claims: { azp: 'web' } }, []],
-    ['an audience', { azp: 'web', aud: 'api' }, { audience: 'api' }, []],
-    ['no iat', { iat: undefined }, {}, ['"iat"']],
-  ])('with %s causes the right warnings, once', async (_what, claims, options, expected) => {
-    const { lines, statusOf } = startLogins((await startProvider()).url, options)
-    expect([await statusOf('a', claims), await statusOf('a', claims)]).toEqual([200, 200])
-    expect(lines).toEqual(expected.map((part) => expect.stringContaining(part)))
+  it.each<[string, object, Partial<JwtOptions>, number]>([
+    ['an unchecked azp', { azp: 'web' }, {}, 401],
+    ['an unchecked client_id', { client_id: 'web' }, {}, 401],
+    ['a checked azp', { azp: 'web' }, { claims: { azp: 'web' } }, 200],
+    ['an azp that is left to grant', { azp: 'web' }, { claims: {} }, 200],
+    ['an audience', { azp: 'web', aud: 'api' }, { audience: 'api' }, 200],
+    ['no iat', { iat: undefined }, {}, 200],
+  ])('with %s gets the right answer', async (_what, claims, options, status) => {
+    const { statusOf } = startLogins((await startProvider()).url, options)
+    expect(await statusOf('a', claims)).toBe(status)
   })
 })
 

@@ -159,3 +159,16 @@ it('a misspelt name of a token in the token file stops the start', async () => {
 
   await expect(node.start()).rejects.toThrow(/token_rights.page names no token.*'pages'/)
 })
+
+it('a token that leaves the token file loses its open connections', async () => {
+  const authTokenFile = join(temporaryFolder(), 'tokens')
+  writeFileSync(authTokenFile, 'ada:of-ada\nbob:of-bob\n')
+  const { node } = await site({ authTokenFile })
+  const logIn = (authToken: string) => connected({ url: node.url, authToken, reconnect: false })
+  const [ada, bob] = [await logIn('of-ada'), await logIn('of-bob')]
+
+  writeFileSync(authTokenFile, 'bob:of-bob\n')
+
+  await expect.poll(() => ada.state, { timeout: 30_000 }).not.toBe('connected')
+  expect(await bob.call('who')).toBe('bob')
+})

@@ -113,7 +113,7 @@ describe('the samples of the guide', () => {
 
   it('run the decorated methods of NestJS', async () => {
     const { at, stop } = await startSample('mpreg/nestjs')
-    const page = await connected(`ws://${at}/mpreg`)
+    const page = await connected({ url: `ws://${at}/mpreg`, authToken: 'public' })
     const invoiced = Promise.withResolvers<unknown>()
     await page.subscribe('orders.invoiced', ({ payload }) => invoiced.resolve(payload))
 

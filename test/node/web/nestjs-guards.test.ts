@@ -3,17 +3,15 @@ import {
   type CanActivate,
   type ExecutionContext,
   Inject,
-  Logger,
   Module,
   type Provider,
   UnauthorizedException,
   UseGuards,
 } from '@nestjs/common'
 import { APP_GUARD, NestFactory } from '@nestjs/core'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { MPREG_NODE, MpregFunction, MpregModule } from '../../../src/nestjs.ts'
-import type { Node } from '../../../src/node/app/index.ts'
-import { QUIET } from './web-world.ts'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { MpregFunction, MpregModule, MpregSubscribe } from '../../../src/nestjs.ts'
+import { createQuietNode } from './web-world.ts'
 
 class LimitGuard implements CanActivate {
   readonly #limit: number
@@ -34,6 +32,8 @@ interface Arrangement {
   readonly providers?: readonly Provider[]
   readonly globalGuards?: boolean
   readonly authorize?: () => boolean
+  /** Replaces `MpregFunction`. */
+  readonly decorator?: MethodDecorator
 }
 
 /** Returns a function that calls `refund`, and resolves with its result or its error. */
@@ -45,12 +45,14 @@ async function start(arrangement: Arrangement) {
     }
   }
   const descriptor = Object.getOwnPropertyDescriptor(Refunds.prototype, 'refund') ?? {}
-  for (const mark of [UseGuards(...onMethod), MpregFunction(undefined, { authorize })])
+  const { decorator = MpregFunction(undefined, { authorize }) } = arrangement
+  for (const mark of [UseGuards(...onMethod), decorator])
     mark(Refunds.prototype, 'refund', descriptor)
   UseGuards(...onClass)(Refunds)
+  const node = await createQuietNode()
   class Shop {}
   Module({
-    imports: [MpregModule.forRoot({ settings: QUIET, globalGuards })],
+    imports: [MpregModule.forRoot({ node, globalGuards })],
     providers: [Refunds, { provide: 'limit', useValue: 100 }, ...providers],
   })(Shop)
   const app = await NestFactory.createApplicationContext(Shop, {
@@ -58,7 +60,6 @@ async function start(arrangement: Arrangement) {
     abortOnError: false,
   })
   onTestFinished(() => app.close())
-  const node = app.get<Node>(MPREG_NODE)
   return (argument: unknown) => node.call('refund', argument).catch(String)
 }
 
@@ -89,9 +90,14 @@ describe('a guard of NestJS', () => {
     expect(await (await start({ onMethod: [LimitGuard], authorize }))(1)).toMatch(/forbidden/i)
   })
 
-  it('that is global does not run by default, and the start warns of that', async () => {
-    using warn = vi.spyOn(Logger.prototype, 'warn')
-    expect(await (await start({ providers: global }))(101)).toBe('refunded')
-    expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('globalGuards'))
+  it('that is global stops the start until globalGuards is set', async () => {
+    await expect(start({ providers: global })).rejects.toThrow('globalGuards')
+    expect(await (await start({ providers: global, globalGuards: false }))(101)).toBe('refunded')
+  })
+
+  it.each(['onMethod', 'onClass'])('%s of a subscriber stops the start', async (place) => {
+    await expect(start({ [place]: [LimitGuard], decorator: MpregSubscribe('a') })).rejects.toThrow(
+      'the guards of Refunds.refund cannot run',
+    )
   })
 })

@@ -75,7 +75,7 @@ function mayAsk(
     // may also do what anonymous callers may.
     if (isManagement) return false
   }
-  const isWrong = isManagement && ('Authorization' in headers || 'X-API-Key' in headers)
+  const isWrong = role === undefined && ('Authorization' in headers || 'X-API-Key' in headers)
   if (isForeign || isWrong || !localAccess) return false
   // If the node has a token, acknowledging an alert requires it.
   return LOCAL.includes(permission) && (isManagement || permission !== 'acknowledge')

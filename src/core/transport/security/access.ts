@@ -56,6 +56,8 @@ export interface AccessOptions {
   readonly readSigned?: (
     token: string,
   ) => Promise<RemoteIdentity | Pick<AccessRefused, 'reason'> | undefined>
+  /** Called with the names of the tokens that the token file has lost or changed. */
+  readonly onWithdrawn?: (names: readonly string[]) => void
   /** Called for every connection that is refused. */
   readonly onRefused?: (refused: AccessRefused, request: AccessRequest) => void
   /** If true, a verified client certificate is the only accepted credential. */
@@ -224,8 +226,11 @@ class AccessList implements Access {
     try {
       const text = await readTextFile(tokenFile, { isReadAgain: true })
       if (text === this.#fileText) return true
-      this.#tokens = this.#tokensWith(text)
+      const tokens = this.#tokensWith(text)
+      const withdrawn = this.#tokens.filter((old) => !tokens.some((one) => isSame(one, old)))
+      this.#tokens = tokens
       this.#fileText = text
+      this.#options.onWithdrawn?.(withdrawn.map(({ identity }) => identity.name ?? ''))
       this.#log.info(`Tokens reloaded from ${tokenFile}: ${this.#tokens.length} in use`)
       return true
     } catch (error) {
@@ -360,6 +365,10 @@ function normalizeOrigin(entry: string): string {
 interface Credential {
   readonly digest: Buffer
   readonly identity: RemoteIdentity
+}
+
+function isSame(one: Credential, other: Credential): boolean {
+  return one.identity.name === other.identity.name && one.digest.equals(other.digest)
 }
 
 type SecretMethod = 'bearer' | 'api-key'

@@ -12,7 +12,7 @@ import type { SystemDefinition, SystemFunction } from '../../../cluster/contract
 import { FunctionConflictError, type ListedPeer } from '../../../cluster/fabric/index.ts'
 import { replicasSystem } from '../../../cluster/replicas/system.ts'
 import type { NodeTokens } from '../../../cluster/tokens/index.ts'
-import { signedTokenReader } from '../../../cluster/tokens/index.ts'
+import { endWithdrawn, signedTokenReader } from '../../../cluster/tokens/index.ts'
 import { tokensSystem } from '../../../cluster/tokens/system.ts'
 import type { UserOptions } from '../../../cluster/users/index.ts'
 import { Logins, UserAccess } from '../../../cluster/users/index.ts'
@@ -230,6 +230,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       network: this.#fabricNetwork,
       settings,
       onRefused,
+      onWithdrawn: (names) => endWithdrawn(host.sessions, names),
       readSigned: signedTokenReader(settings, this.#tokens),
       withUsers:
         logins && ((own) => new UserAccess(own, own.snapshot().allowedOrigins, logins, host.users)),

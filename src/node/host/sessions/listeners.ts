@@ -30,6 +30,8 @@ export interface ListenersDeps {
   readonly settings: Settings
   /** Called for every connection that is refused because of its origin or credential. */
   readonly onRefused: NonNullable<AccessOptions['onRefused']>
+  /** See {@link AccessOptions.onWithdrawn}. */
+  readonly onWithdrawn?: AccessOptions['onWithdrawn']
   /** See {@link AccessOptions.readSigned}. */
   readonly readSigned: AccessOptions['readSigned']
   /** Extends a policy so that it admits the application's users, if the own port does that. */
@@ -206,7 +208,7 @@ export class Listeners {
   }
 
   #createAccess(requireClientCertificate: boolean): AccessPolicy {
-    const { env, onRefused, readSigned, settings } = this.#deps
+    const { env, onRefused, onWithdrawn, readSigned, settings } = this.#deps
     const policy = createAccess(env, {
       allowedOrigins: settings.allowedOrigins,
       tokens: settings.authTokens,
@@ -220,6 +222,7 @@ export class Listeners {
       requireClientCertificate,
       trustedProxies: settings.trustedProxies,
       onRefused,
+      ...(onWithdrawn !== undefined && { onWithdrawn }),
       ...(readSigned !== undefined && { readSigned }),
       ...(settings.authTokenFile !== null && { tokenFile: settings.authTokenFile }),
     })

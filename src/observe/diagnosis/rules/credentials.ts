@@ -99,7 +99,7 @@ export const pythonNodeRefused = rule({
   subjects: ({ by, node }) => [subjects.node(by.node_id), subjects.node(node)],
   evidence: (refused) => [refusalLine(refused)],
   remedy: ({ by }) =>
-    `Connect the Python programs that make calls to ${by.node_id} directly, with auth_token. The functions of the Python node can still be called.`,
+    `Connect the Python programs that make calls to ${by.node_id} directly, with auth_token, or add "nodes" to its anonymous_access on a trusted network. The functions of the Python node can still be called.`,
   command: ({ node }) => commands.explainPeer(node),
   since: ({ refusal }) => refusal.first_at,
 })

@@ -41,6 +41,19 @@ describe('a caller that presents', () => {
   })
 })
 
+it('a session whose token was revoked gets no local access, but can sign out', async () => {
+  let isValid = true
+  const findHolder = async () => ({ name: 'anna', role: 'reader', isValid: () => isValid }) as const
+  const all = actors({ host: '127.0.0.1', findHolder })
+  const local = { address: '127.0.0.1', host: 'localhost', prefix: '' } as Credentials
+  const { cookie } = await all.signIn('of-anna', local)
+  isValid = false
+
+  expect(all.identify(local).name).toBe('this machine')
+  expect(() => all.identify({ ...local, cookie })).toThrow('the session has ended')
+  expect(await all.signOut({ ...local, cookie })).toContain('Max-Age=0')
+})
+
 describe('the actor of a session, which an event stream keeps,', () => {
   const visitor = { address: '10.0.0.1' } as Credentials
 

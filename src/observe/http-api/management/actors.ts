@@ -134,7 +134,14 @@ export class Actors {
     }
     // A holder at this point was identified by a client certificate.
     if (credentials.holder !== undefined) return this.#holderOf(undefined, credentials)
+    // A session whose token was revoked must not go on with the rights of a local application.
+    if (this.canSignIn && this.#hasEnded(credentials))
+      throw this.#unidentified(credentials, 'the session has ended')
     return this.#anonymous(credentials)
+  }
+
+  #hasEnded(credentials: Credentials): boolean {
+    return this.#sessions.wasShown(credentials) && this.#sessions.of(credentials) === undefined
   }
 
   /** @throws RequestRefusal 401 or 403 unless the request may be answered without a token */
@@ -233,10 +240,13 @@ export class Actors {
   }
 
   /**
-   * Ends the session, if there is one.
+   * Ends the session, if there is one. A browser can also get rid of a session that has ended.
    * @returns The cookie to set.
+   * @throws {RequestRefusal} If another website tries to sign the user out.
    */
   signOut(credentials: Credentials): Promise<string> {
+    if (this.#hasEnded(credentials)) this.#refuseUntrustedOrigin(credentials)
+    else this.identify(credentials)
     return this.#sessions.end(credentials)
   }
 
@@ -326,11 +336,10 @@ export class Actors {
         `this node answers other machines only with a token, and has none: set monitoring_token (${reason})`,
       )
     }
-    const why = this.#sessions.wasShown(credentials) ? 'the session has ended' : reason
     const which = credentials.isChange
       ? 'monitoring_token'
       : 'monitoring_token or monitoring_read_token'
-    return new RequestRefusal(401, `this needs the node's ${which} (${why})`)
+    return new RequestRefusal(401, `this needs the node's ${which} (${reason})`)
   }
 }
 

@@ -90,8 +90,6 @@ export function sessionRoutes({
       description: 'Sign out',
       permission: null,
       async reply({ credentials, setCookie }) {
-        // Run the origin and CSRF checks first, so that another website cannot sign the user out.
-        actors.identify(credentials)
         setCookie(await actors.signOut(credentials))
         return {}
       },
