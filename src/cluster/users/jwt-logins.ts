@@ -1,5 +1,5 @@
 /** The `authenticate` hook behind the option `jwt`. It follows RFC 7519 and RFC 8725. */
-import type { JWTPayload, JWTVerifyGetKey, JWTVerifyResult } from 'jose'
+import type { JWTVerifyGetKey, JWTVerifyResult } from 'jose'
 import { describeThrown, type Env } from '../../core/base/index.ts'
 import { ExpiredTokenError, MissingTokenError, NoAnswerError } from './hook-failures.ts'
 import { ProviderKeys } from './provider-keys.ts'

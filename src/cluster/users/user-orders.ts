@@ -61,12 +61,13 @@ export class UserOrders {
     if (!isEndless(order)) return []
     return (this.#byUser.get(order.user) ?? [])
       .map((kept) => kept.order)
-      .filter(({ issued_until: until = Infinity }) => until < (order.issued_until as number))
+      .filter(({ issued_until: until }) => until !== undefined && until < (order.issued_until as number))
   }
 
   /**
-   * Keeps an order. At the limit, the oldest order that is not a revocation makes room. A revocation
-   * is kept even without room, because the node that gave it within its own limit has confirmed it.
+   * Keeps an order. At the limit, the oldest order that is not a revocation makes room. A
+   * revocation is kept even without room, because the node that gave it within its own limit has
+   * confirmed it.
    * @returns False if the order is not kept.
    */
   add(kept: KeptOrder): boolean {

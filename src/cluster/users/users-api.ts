@@ -83,8 +83,8 @@ export interface UserGrant extends UserRightsGrant {
    */
   readonly expiresAt?: number | Date | undefined
   /**
-   * When the login began, as a Date or in Unix seconds. Without it, a user cannot log in again for as
-   * long as {@link Users.revoke} is in force.
+   * When the login began, as a Date or in Unix seconds. Without it, a user cannot log in again for
+   * as long as {@link Users.revoke} is in force.
    */
   readonly issuedAt?: number | Date | undefined
 }
@@ -141,7 +141,8 @@ export interface Users {
   disconnect(userId: string, options?: UserOrderOptions): void
   /**
    * Like `disconnect`, but also refuses the user's logins that were issued until now, or that have
-   * no `issuedAt`. Nodes keep this in their storage, if they have one, and tell the nodes that join.
+   * no `issuedAt`. Nodes keep this in their storage, if they have one, and tell the nodes that
+   * join.
    *
    * Await the result before you issue a new token. Tokens are dated in whole seconds, and those of
    * the current second are refused.

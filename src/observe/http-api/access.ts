@@ -107,11 +107,14 @@ export function createAccess({
     )
   }
 
-  /** A node that has no token to compare with ignores the one that is presented. */
-  function hasFailed(request: AccessRequest): boolean {
+  /** Refuses a credential that is not valid. A node that has no token to compare with ignores it. */
+  function refuseFailed(request: AccessRequest, needed: ManagementRole): void {
     const { authorization, hasApiKey = false, holder } = request
     const isShown = (bearerOf(authorization) ?? holder) !== undefined || (hasApiKey && hasHolders)
-    return usesToken && isShown && !isAuthorized(request, 'reader')
+    if (!usesToken || !isShown || isAuthorized(request, 'reader')) return
+    throw holder === undefined
+      ? new RequestRefusal(401, 'this is not a token of this node: send a valid one, or none')
+      : refusalOfHolder(holder, needed)
   }
 
   function isFree(request: AccessRequest, reads: boolean): boolean {
@@ -156,10 +159,7 @@ export function createAccess({
       const reads = READ_METHODS.has(method)
       if (needed === 'admin' || (tokenRequired && !isFree(request, reads)))
         throw refusalOf(request, needed)
-      if (hasFailed(request))
-        throw request.holder === undefined
-          ? new RequestRefusal(401, 'this is not a token of this node: send a valid one, or none')
-          : refusalOf(request, needed)
+      refuseFailed(request, needed)
       const origins = reads || !tokenRequired ? allowedOrigins : trustedOrigins
       if (loopback) refuseForeignPage(request, host, origins)
       if (tokenRequired && !isLoopbackName(request.host)) throw refusalOf(request, needed)
