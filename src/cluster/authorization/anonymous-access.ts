@@ -48,7 +48,10 @@ export function anonymousRule(settings: Settings, port: Port): AnonymousRule {
 }
 
 /** A node can do whatever a client can, so the grant for nodes includes that for clients. */
-export function isAnonymousGranted({ anonymousAccess }: Settings, port: Port): boolean {
+export function isAnonymousGranted(
+  { anonymousAccess }: Pick<Settings, 'anonymousAccess'>,
+  port: Port,
+): boolean {
   return anonymousAccess.some((grant) => (grant === 'web') === (port === 'web'))
 }
 

@@ -23,7 +23,7 @@ describe('the options for users', () => {
     [{ jwt: { ...provider, claims: ['azp'] } }, "'claims'"],
     [{ jwt: { ...provider, claims: 'azp' } }, "'claims'"],
   ])('are refused with an explanation: %j', (users, explanation) => {
-    expect(() => checkOwnPortUsers(users)).toThrow(explanation)
+    expect(() => checkOwnPortUsers(users, { anonymousAccess: [] })).toThrow(explanation)
   })
 
   it.each<object>([
@@ -31,7 +31,7 @@ describe('the options for users', () => {
     { jwt: { secret, grant }, canSubscribe: () => true },
     { jwt: { ...provider, claims: { azp: ['web'], version: 2 } } },
   ])('are accepted: %j', (users) => {
-    expect(() => checkOwnPortUsers(users)).not.toThrow()
+    expect(() => checkOwnPortUsers(users, { anonymousAccess: [] })).not.toThrow()
   })
 })
 

@@ -6,7 +6,9 @@ import {
   optionProblem,
   topicSegment,
 } from '../../core/base/index.ts'
+import type { Settings } from '../../core/settings/index.ts'
 import { encodeJson, InvalidOptionError, USER_ID_CHARACTERS_MAX } from '../../core/wire/index.ts'
+import { isAnonymousGranted } from '../authorization/index.ts'
 import { keyFormOf } from '../tokens/index.ts'
 import type { JwtOptions, UserGrant, UserLimits, UserOptions } from './users-api.ts'
 
@@ -90,10 +92,17 @@ const GRANT: OptionRules<UserGrant> = {
 }
 
 /** @throws {InvalidOptionError} If the option `users` of `createNode` is invalid. */
-export function checkOwnPortUsers(users: UserOptions): void {
+export function checkOwnPortUsers(
+  users: UserOptions,
+  settings: Pick<Settings, 'anonymousAccess'>,
+): void {
   const problem = optionProblem('users', users, USER_OPTIONS) ?? userOptionsProblem(users)
   if (problem !== undefined) throw new InvalidOptionError(problem)
   if (!admitsUsers(users)) throw new InvalidOptionError("'users' needs 'authenticate' or 'jwt'")
+  if (isAnonymousGranted(settings, 'own'))
+    throw new InvalidOptionError(
+      `'users' demands a login on the node's own port, so anonymousAccess cannot have "clients" or "nodes": attach a web server for the users instead`,
+    )
 }
 
 export function admitsUsers({ authenticate, jwt }: UserOptions): boolean {

@@ -11,7 +11,7 @@ const NOW = 1_700_000_000
 const ADA = { id: 'ada', issuedAt: 1 }
 
 /** @param rows The revocations in the database of a replica. Without them there is no storage. */
-async function start(options: UserOptions = {}, rows?: Map<string, string>) {
+async function start(options: UserOptions = {}, rows?: Map<string, string>, host = {}) {
   const virtual = createVirtualEnv({ seed: 1, startWall: NOW })
   const { clock, random, timers } = virtual
   const { lines, log } = logLines()
@@ -27,7 +27,7 @@ async function start(options: UserOptions = {}, rows?: Map<string, string>) {
   }
   const settings = { clusterId: 'here', databaseUrl: rows === undefined ? null : 'postgres://' }
   const storage = () => rows && { keys }
-  const users = new NodeUsers({ env, settings, storage, visibility: {} } as never)
+  const users = new NodeUsers({ env, settings, storage, visibility: {}, ...host } as never)
   /** The neighbours that have been sent a frame, in order. */
   const told: string[] = []
   const links = {
@@ -135,6 +135,12 @@ describe('an order', () => {
     expect(await statusOf(ADA)).toBe(401)
     await virtual.advance(1)
     expect(await statusOf(ADA)).toBe(200)
+  })
+
+  it('to revoke takes effect in production without a storage, but is not confirmed', async () => {
+    const { statusOf, users } = await start({}, undefined, { refusesQueues: true })
+    await expect(users.revoke('ada')).rejects.toMatchObject({ code: 'no_storage' })
+    expect(await statusOf(ADA)).toBe(401)
   })
 
   it('to revoke is confirmed just after the next second has begun', async () => {

@@ -21,6 +21,7 @@ import {
   encodeJson,
   InvalidOptionError,
   MpregError,
+  NoStorageError,
   readUserOrders,
   USER_ORDER_PATTERN_MAX,
   USER_ORDER_REASON_MAX,
@@ -104,7 +105,7 @@ const skewRule: OptionRule = {
 export class NodeUsers implements Users {
   readonly errors: UserErrors
   readonly #env: Env
-  readonly #host: Pick<SystemHost, 'call'>
+  readonly #host: Pick<SystemHost, 'call' | 'refusesQueues'>
   readonly #clusterId: string
   readonly #isReplica: boolean
   readonly #rights: Rights
@@ -158,7 +159,7 @@ export class NodeUsers implements Users {
     // Issuers round `iat` down to whole seconds, so a token counts as newer only in the next one.
     const waitMs = (Math.floor(issuedUntil) + 1 - now) * 1000 + TIMER_MARGIN_MS
     const waited = new Promise<void>((resolve) => timers.after(waitMs, resolve))
-    const done = Promise.all([stored, waited]).then(() => {})
+    const done = Promise.all([this.#refuseUnstored() ?? stored, waited]).then(() => {})
     // Callers need not await the result, and a lost write is logged.
     done.catch(() => {})
     return done
@@ -431,6 +432,14 @@ export class NodeUsers implements Users {
     this.#carryOut(order)
     this.#exchange?.spread([order])
     return this.#stored?.write(order, replaced)
+  }
+
+  /** A node in production without a storage carries a revocation out, but cannot confirm it. */
+  #refuseUnstored(): Promise<never> | undefined {
+    if (!this.#host.refusesQueues) return undefined
+    const error = new NoStorageError('the revocation of a user')
+    this.#once.log('unstored', (more) => this.#env.log.scope('server').error(error.message + more))
+    return Promise.reject(error)
   }
 
   /** Carries out the order of another node. Returns whether it is new and has been kept. */

@@ -61,7 +61,9 @@ export class UserOrders {
     if (!isEndless(order)) return []
     return (this.#byUser.get(order.user) ?? [])
       .map((kept) => kept.order)
-      .filter(({ issued_until: until }) => until !== undefined && until < (order.issued_until as number))
+      .filter(
+        ({ issued_until: until }) => until !== undefined && until < (order.issued_until as number),
+      )
   }
 
   /**

@@ -148,7 +148,8 @@ export interface Users {
    * the current second are refused.
    * @returns A promise that resolves once the revocation is stored and the next second has begun.
    *   While the storage is down, the node keeps trying, and the promise rejects with the code
-   *   `not_stored` only if the node stops first. It is safe to ignore the promise.
+   *   `not_stored` only if the node stops first. In production without a storage, it rejects with
+   *   the code `no_storage`. It is safe to ignore the promise.
    */
   revoke(userId: string, options?: RevokeOptions): Promise<void>
   /**

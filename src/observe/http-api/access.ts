@@ -107,7 +107,9 @@ export function createAccess({
     )
   }
 
-  /** Refuses a credential that is not valid. A node that has no token to compare with ignores it. */
+  /**
+   * Refuses a credential that is not valid. A node that has no token to compare with ignores it.
+   */
   function refuseFailed(request: AccessRequest, needed: ManagementRole): void {
     const { authorization, hasApiKey = false, holder } = request
     const isShown = (bearerOf(authorization) ?? holder) !== undefined || (hasApiKey && hasHolders)

@@ -172,3 +172,11 @@ it('a token that leaves the token file loses its open connections', async () => 
   await expect.poll(() => ada.state, { timeout: 30_000 }).not.toBe('connected')
   expect(await bob.call('who')).toBe('bob')
 })
+
+it('a grant for the own port is refused if that port demands a login', async () => {
+  const users = { authenticate: () => undefined }
+
+  await expect(createNode({ ...QUIET, anonymousAccess: 'nodes' }, { users })).rejects.toThrow(
+    'anonymousAccess',
+  )
+})

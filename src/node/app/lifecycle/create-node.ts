@@ -200,7 +200,7 @@ async function assemble(
   deps: NodeDeps,
 ): Promise<Node> {
   const { contract, machine, network, passiveStorage } = deps
-  checkDeps(deps)
+  checkDeps(deps, resolved.settings)
   const substitute = substituteFor({ contract, encryption: deps.encryption })
   if (substitute !== undefined) return substitute as Node
   const refusesQueues = checkProduction(resolved.settings, deps)
@@ -272,7 +272,7 @@ const USERS_ADVICE = 'write createNode(settings, { users: { authenticate } })'
 /** A node that ignored one of these would admit everyone whom the application meant to check. */
 const LOGIN_OPTIONS = ['authenticate', 'canFollow', 'canSubscribe', 'jwt', 'user', 'userLimits']
 
-function checkDeps(deps: NodeDeps): void {
+function checkDeps(deps: NodeDeps, settings: Settings): void {
   const { contract, network, users } = deps
   const misplaced = LOGIN_OPTIONS.find((name) => memberAt(deps, name) !== undefined)
   if (misplaced !== undefined)
@@ -280,7 +280,7 @@ function checkDeps(deps: NodeDeps): void {
   if (network === undefined) requireWsLibrary()
   if (contract !== undefined && !contractRule.holds(contract))
     throw new InvalidOptionError(`the contract of a node must be ${contractRule.wanted}`)
-  if (users !== undefined) checkOwnPortUsers(users)
+  if (users !== undefined) checkOwnPortUsers(users, settings)
   if (deps.logger !== undefined && !isApplicationLogger(deps.logger))
     throw new InvalidOptionError(
       'the logger of a node must be one of Pino or Winston, or have the methods debug, info, warn and error',
