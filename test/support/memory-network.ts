@@ -214,7 +214,7 @@ function identityAt(
   if (connections.size >= (options.connectionsMax ?? CONNECTIONS_MAX))
     return { status: 503, reason: 'too many connections' }
   const access = options.access ?? DEFAULT_ACCESS
-  return access.check({ remoteAddress: 'memory', headers, path: '/' })
+  return access.check({ remoteAddress: 'memory', headers, path: '/', isSimulated: true })
 }
 
 interface MemoryWire {

@@ -262,7 +262,7 @@ describe('Fastify', () => {
     const app = fastify()
     onTestFinished(() => app.close())
     const options = {
-      settings: { port: 0, ...MONITORED },
+      settings: { port: 0, anonymousAccess: 'web' as const, ...MONITORED },
       dashboard: '/admin',
       gateway: { functions: ['one'] },
     }

@@ -30,7 +30,8 @@ const REFUSALS: Record<AccessRefused['status'], readonly [code: string, advice: 
 
 export function refusedAccess({ reason, status }: AccessRefused): GatewayError {
   const [code, advice] = REFUSALS[status]
-  return new GatewayError(status, code, `${reason}: ${advice}`)
+  // A node without tokens adds its own advice as a second sentence, because no token would help.
+  return new GatewayError(status, code, reason.includes('. ') ? reason : `${reason}: ${advice}`)
 }
 
 /** The job of another user gets the same answer as one that does not exist. */
