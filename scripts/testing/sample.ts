@@ -11,6 +11,7 @@ export const SAMPLED_TESTS: readonly string[] = [
   'jobs/output/generated',
   'jobs/queue/model',
   'jobs/replay/generated',
+  'jobs/workflows/failing-writes',
   'jobs/workflows/generated',
   'jobs/workflows/slots/model',
 ].map((name) => `test/${name}.long.test.ts`)

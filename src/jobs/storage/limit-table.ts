@@ -1,6 +1,7 @@
 /** Stores the limits of steps as key-value pairs: one for each limit, and one for each waiter. */
 import type { KeyValue, KeyValueStore } from '../../core/storage/key-value-store.ts'
 import type { Promised } from '../../core/storage/promised.ts'
+import type { LocalQueueStorage, PromisedQueues } from './queue-storage.ts'
 
 export interface LimitTable {
   /** Reads a limit, and the first `max` of its waiters whose tickets are greater than `after`. */
@@ -35,10 +36,12 @@ const WAITERS = 'queue.limit-waiters'
 /** For a storage that belongs to one node, which makes one change of a limit at a time. */
 export class LocalLimitTable implements LimitTable {
   readonly #keys: Promised<KeyValueStore>
+  readonly #together: PromisedQueues['together']
   readonly #nowMs: () => number
 
-  constructor(keys: Promised<KeyValueStore>, nowMs: () => number) {
+  constructor({ keys, queues }: Pick<LocalQueueStorage, 'keys' | 'queues'>, nowMs: () => number) {
     this.#keys = keys
+    this.#together = queues.together
     this.#nowMs = nowMs
   }
 
@@ -51,13 +54,13 @@ export class LocalLimitTable implements LimitTable {
     return { nowMs: this.#nowMs(), state, waiters }
   }
 
-  /** The writes keep their order. After a crash between them, a waiter is only called in vain. */
   async write(name: string, { expiresMs, joined, left, state }: LimitChange): Promise<boolean> {
-    await Promise.all([
+    const writes = this.#together(() => [
       this.#keys.put(STATES, name, state, expiresMs),
       ...joined.map(({ key, value }) => this.#keys.put(WAITERS, `${name} ${key}`, value, null)),
       ...left.map((ticket) => this.#keys.remove(WAITERS, `${name} ${ticket}`)),
     ])
+    await Promise.all(writes)
     return true
   }
 

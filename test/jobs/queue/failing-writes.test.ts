@@ -3,8 +3,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { createVirtualEnv } from '../../../src/core/base/index.ts'
 import type { Node } from '../../../src/index.ts'
-import type { QueueChange } from '../../../src/jobs/storage/index.ts'
+import { LocalLimitTable, type QueueChange } from '../../../src/jobs/storage/index.ts'
+import { FailingDisk } from '../../node/storage/failing-disk.ts'
 import { openInThread } from '../../node/storage/in-thread.ts'
 import { createDiskFabric } from '../workflows/generated/failing-writes.ts'
 
@@ -71,6 +73,29 @@ describe('a write that fails', () => {
         })
       },
     }))
+})
+
+it('stores the state of a limit together with its waiters, whichever write fails', async () => {
+  const env = createVirtualEnv({ seed: 1 })
+  for (let round = 0; round < 12; round++) {
+    using disk = new FailingDisk(env)
+    const table = new LocalLimitTable(disk.open(), () => 0)
+    const joined = ['a', 'b'].map((key) => ({ key, value: key }))
+    disk.fail({ error: 'io', afterWrites: round % 3, share: 0.4 })
+    const writing = table.write('l', {
+      before: null,
+      state: 's',
+      expiresMs: null,
+      joined,
+      left: [],
+    })
+    const outcomes = Promise.allSettled([writing, table.read('l', '', 9)])
+    await env.advance(1)
+    const [{ status }, read] = await outcomes
+    const stored =
+      status === 'fulfilled' ? { state: 's', waiters: ['a', 'b'] } : { state: null, waiters: [] }
+    expect(read).toMatchObject({ value: stored })
+  }
 })
 
 describe('a full file', () => {

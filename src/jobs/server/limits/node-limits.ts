@@ -299,5 +299,5 @@ function tableOf(host: LimitsHost): LimitTable {
   // Setting the wall clock must not shorten a window or a lease.
   const { clock } = host.env
   const offsetMs = clock.wall() * 1000 - clock.monotonic()
-  return new LocalLimitTable(storage.keys, () => Math.ceil(clock.monotonic() + offsetMs))
+  return new LocalLimitTable(storage, () => Math.ceil(clock.monotonic() + offsetMs))
 }
