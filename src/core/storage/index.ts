@@ -21,6 +21,7 @@ export {
   StorageError,
   type StorageErrorCode,
 } from './errors.ts'
+export { localEvidencePairs } from './evidence-pairs.ts'
 export { intactEntries, readIntact } from './intact.ts'
 export { journalsOf } from './journal/place.ts'
 export type { KeyValue, KeyValueStore } from './key-value-store.ts'
@@ -58,3 +59,4 @@ export type {
   Storage,
   StorageRemark,
 } from './storage.ts'
+export * from './stored-errors.ts'

@@ -234,7 +234,17 @@ export {
   type Outlet,
   type SlowConsumerWatch,
 } from './doctor/watches/slow-consumers.ts'
+export {
+  ErasedErrors,
+  type ErasedWork,
+  type ErrorErasure,
+  type ErrorSurvey,
+  ErrorSurveyor,
+  type EvidenceHolder,
+} from './errors/erased-errors.ts'
 export * from './errors/error-forms.ts'
+export { messageOf } from './errors/error-phrases.ts'
+export type { RecentErasures } from './errors/recent-erasures.ts'
 export { strictErrorText } from './errors/strict-error.ts'
 export { EvidenceRefusedError } from './evidence.ts'
 export {

@@ -118,6 +118,13 @@ export class ServedQueues implements QueueApi {
       host.refusesQueues ? new RemoteCreations(host) : undefined,
     )
     work?.addResources(() => queues.list().flatMap(capacityOf))
+    work?.erasures.onErased((erased) => {
+      this.meter?.meters?.causes.eraseErrors(erased)
+      for (const queue of queues.list()) {
+        queue.outcomes.eraseErrors(erased)
+        erased.eraseIn(queue.deadByError())
+      }
+    })
     this.offers = new QueueOffers(settings, this, claims)
     const { declaration, dispatcher, erasures, functions, limits, service } = queueFunctions({
       host,

@@ -10,6 +10,8 @@ import { CLUSTER, type SiteOptions, startSite, TOKENS } from './site.ts'
 
 const STRICT = { withholdErrorMessages: true }
 
+/** No erasure reaches what has left the processes. */
+const ALREADY_SENT = /^(?:log of the (?:node|clients)|alerts|traces)$/
 /** These have only the strict form of a cause. */
 const READERS_JOB = ['reader /mgmt/v1/queues/{cluster}/{name}/jobs/{id}', 'reader MCP job']
 /** Each of these must tell the operator about the failed query. */
@@ -52,11 +54,11 @@ export async function expectNothingWithEncryption(storage: SiteOptions['storage'
 }
 
 export async function expectNothingAfterErasure(storage: SiteOptions['storage']): Promise<void> {
-  const site = await startSite({ storage, settings: STRICT, clientOptions: STRICT })
+  const site = await startSite({ storage })
   const tags = { customer: 'c-17' }
   await plantMarkers(site, { tags })
   expect((await site.node.erase({ tags })).runs).toBeGreaterThan(0)
-  expect(findMarkers(await readPlaces(site))).toEqual({})
+  expect(findMarkers(await readPlaces(site), ALREADY_SENT)).toEqual({})
 }
 
 async function search(options: SiteOptions): Promise<Places> {

@@ -8,6 +8,7 @@
  * "Forward Decay", 2009). A stratum has *all* its cases above some rank, its floor. So the cases of
  * several strata or nodes that lie above their highest floor are again a fair sample.
  */
+
 import { type Clock, copiedText, type ErrorForms, heldBytes } from '../../base/index.ts'
 import {
   attributesFrom,
@@ -17,6 +18,7 @@ import {
   type WorkLabels,
   type WorkSubject,
 } from '../../wire/index.ts'
+import type { ErasedErrors } from '../errors/erased-errors.ts'
 import { keptError, REDACTED } from '../errors/error-forms.ts'
 import { NAME_CHARACTERS_MAX } from './names.ts'
 
@@ -113,6 +115,10 @@ export class CaseSamples {
   /** Like {@link draws}, for a request that a route has refused after an exception. */
   drawsRefused(name: string, nowMs: number): boolean {
     return this.#drawsAt('route', name, REFUSED_PLACE, nowMs)
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    erased.eraseIn(this.#kinds)
   }
 
   #drawsAt(kind: WorkKind, name: string, place: number, nowMs: number): boolean {

@@ -91,8 +91,8 @@ function mergeErrors(
 ): Record<string, ErrorCount> {
   const errors = new Map<string, ErrorCount>()
   for (const cell of cells) {
-    for (const [fingerprint, { count, example }] of Object.entries(cell[field] ?? {}))
-      errors.set(fingerprint, { count: count + (errors.get(fingerprint)?.count ?? 0), example })
+    for (const [fingerprint, one] of Object.entries(cell[field] ?? {}))
+      errors.set(fingerprint, { ...one, count: one.count + (errors.get(fingerprint)?.count ?? 0) })
   }
   return Object.fromEntries(
     [...errors].sort(([, a], [, b]) => b.count - a.count).slice(0, ERRORS_MAX),

@@ -6,8 +6,10 @@
  * interval, only the top rows are reported and the rest is added to "other" rows, so sums stay
  * exact. Reported rows keep their places for the next interval, and all others give them up.
  */
+
 import { copiedText, type ErrorForms } from '../../base/index.ts'
 import { OTHER_WORK, type WorkCell, type WorkLabels } from '../../wire/index.ts'
+import type { ErasedErrors } from '../errors/erased-errors.ts'
 import { REDACTED } from '../errors/error-forms.ts'
 import { groupRows } from './cells.ts'
 import type { TableKind, TableRow } from './kinds.ts'
@@ -108,6 +110,12 @@ export class KindRows<Kind extends TableKind = TableKind> {
   note(name: string, tally: Tally, failure: NotedFailure): void {
     const rows = this.#names.get(name)
     if (rows !== undefined) this.#noted.note(name, tally, rows.values(), failure)
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    for (const rows of this.#names.values())
+      for (const tally of rows.values()) tally.eraseErrors(erased)
+    this.#noted.eraseErrors(erased)
   }
 
   /** Returns the notes of the open interval. */

@@ -4,9 +4,11 @@
  * just broken and one that has recovered. A name that failed recently also keeps its exact counts,
  * which the reported rows may fold into others. All of this stays in the node.
  */
+
 import { copiedText } from '../../base/index.ts'
 import type { WorkLabels } from '../../wire/index.ts'
 import { ASKED_TIMES } from '../doctor/thresholds.ts'
+import type { ErasedErrors } from '../errors/erased-errors.ts'
 import { RECENT_MS } from '../metrics/constants.ts'
 import { measuredError } from './measured-error.ts'
 import type { Tally } from './tally.ts'
@@ -120,6 +122,10 @@ export class NotedFailures {
       marks.endedUntilLast = operations + Number(tally === failed)
       if (tally === failed) marks.failed++
     }
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    for (const { last } of this.#names.values()) erased.eraseIn(last)
   }
 
   /** Returns the notes of the open interval. */

@@ -2,8 +2,10 @@
  * The rows of one kind of work in the last five minutes, and their totals. Everything that a node
  * says about its present load and failures is computed from these.
  */
+
 import { BoundedQueue, type Clock } from '../../base/index.ts'
 import type { WorkCell } from '../../wire/index.ts'
+import type { ErasedErrors } from '../errors/erased-errors.ts'
 import { HOUR_MS, MINUTE_MS, RECENT_MS } from '../metrics/constants.ts'
 import { mergeCells } from './cells.ts'
 import type { KindRows } from './kind-rows.ts'
@@ -58,6 +60,10 @@ export class RecentRows {
    */
   observe(observer: (rows: readonly TableRow[]) => void): void {
     this.#observers.push(observer)
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    erased.eraseIn([this.ended(), this.#lastFailed, this.#lifetime])
   }
 
   /** Returns the last 30 intervals that have ended, the oldest first. */

@@ -2,8 +2,10 @@
  * Collects the spans that operators watch live. Watchers poll with a cursor, so one that stops
  * reading costs the node nothing, and its watch expires.
  */
+
 import type { Clock } from '../../base/index.ts'
 import type { KeptSpan, WorkSubject } from '../../wire/index.ts'
+import type { ErasedErrors } from '../errors/erased-errors.ts'
 import { NAME_CHARACTERS_MAX } from './names.ts'
 import { hasName, isNamed } from './span-filter.ts'
 import { SpanRing } from './span-stores.ts'
@@ -70,6 +72,10 @@ export class SpanTap {
 
   get cursor(): { readonly position: number; readonly skipped: number } {
     return { position: this.#spans.end, skipped: this.#skipped }
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    erased.eraseIn(this.#spans.all())
   }
 
   #has(isWanted: (watch: Watch) => boolean): boolean {

@@ -1,4 +1,5 @@
 /** The counters of one row of the table of measurements during the current interval. */
+
 import { copiedText } from '../../base/index.ts'
 import {
   type ErrorCount,
@@ -8,6 +9,7 @@ import {
   type WorkLabels,
   type WorkSpan,
 } from '../../wire/index.ts'
+import type { ErasedErrors } from '../errors/erased-errors.ts'
 import { ANSWERS_MAX, addedAnswers, isNegativeAnswer } from './answers.ts'
 import { ERRORS_MAX } from './cells.ts'
 import { DurationRecorder } from './durations.ts'
@@ -28,6 +30,11 @@ interface CountedAnswer {
 interface CountedError {
   count: number
   example: string
+  owner?: ErrorCount['owner']
+}
+
+export interface FailedSubject extends Pick<ErrorCount, 'owner'> {
+  readonly name: string
 }
 
 interface LastError {
@@ -79,13 +86,13 @@ export class Tally {
   }
 
   /** @param subject What failed, such as a message. Only the example names it. */
-  failed(error: string, subject?: string, times = 1): void {
+  failed(error: string, subject?: FailedSubject, times = 1): void {
     this.#failures += times
     const last = this.#addError(error, times)
-    if (last !== undefined && subject !== undefined)
-      last.counted.example = copiedText(
-        `${last.example} (${subject.slice(0, EXAMPLE_CHARACTERS_MAX)})`,
-      )
+    if (last === undefined || subject === undefined) return
+    const name = subject.name.slice(0, EXAMPLE_CHARACTERS_MAX)
+    last.counted.example = copiedText(`${last.example} (${name})`)
+    last.counted.owner = subject.owner
   }
 
   tolerated(): void {
@@ -126,6 +133,11 @@ export class Tally {
     if (counted !== undefined) counted.count++
     else if (this.#exceptions.size < ERRORS_TRACKED_MAX)
       this.#exceptions.set(example, { count: 1, example })
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    erased.eraseIn([this.#errors, this.#exceptions])
+    this.#lastError = undefined
   }
 
   /** Returns the cell so far, or undefined if nothing was recorded. */

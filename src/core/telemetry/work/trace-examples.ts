@@ -8,6 +8,7 @@
  * limited number of them it also keeps the spans below, here and on the nodes that the work went
  * to.
  */
+
 import {
   type Cancel,
   type Clock,
@@ -26,6 +27,7 @@ import {
   type WorkKind,
   type WorkSpan,
 } from '../../wire/index.ts'
+import type { ErasedErrors } from '../errors/erased-errors.ts'
 import { REDACTED } from '../errors/error-forms.ts'
 import { CollectionPauses } from './collection-pauses.ts'
 import { errorFingerprint, NAME_CHARACTERS_MAX } from './names.ts'
@@ -208,6 +210,11 @@ export class TraceExamples {
     const listed = Array.from(this.#listed, ({ span }) => span)
     const pinned = [...this.pinned.values()].flat()
     return [...new Set([...stores.flatMap((store) => store.all()), ...listed, ...pinned])]
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    erased.eraseIn([this.all(), [...this.#slowCommands]])
+    this.tap.eraseErrors(erased)
   }
 
   /** Passes each span that is kept for longer to the observer, which replaces any earlier one. */

@@ -4,7 +4,7 @@ import type { LossReason, WorkLabels, WorkSpan } from '../../wire/index.ts'
 import type { KindRows } from './kind-rows.ts'
 import { NAME_CHARACTERS_MAX } from './names.ts'
 import type { NotedFailure } from './noted-failures.ts'
-import type { Tally } from './tally.ts'
+import type { FailedSubject, Tally } from './tally.ts'
 
 /** An operation that takes this long gets a row of its own, even if the table is full. */
 const NOTABLE_MS = 100
@@ -56,7 +56,12 @@ export class WorkMeter {
   }
 
   /** Like {@link failed}. The example of the error also names the subject, such as a message. */
-  failedOn(subject: string | undefined, error: string, totalMs?: number, nestedMs = 0): void {
+  failedOn(
+    subject: FailedSubject | undefined,
+    error: string,
+    totalMs?: number,
+    nestedMs = 0,
+  ): void {
     const tally = this.#current(true)
     tally.count(1, 0)
     tally.failed(this.#rows.withheld(error), subject)

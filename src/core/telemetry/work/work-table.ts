@@ -13,6 +13,7 @@ import {
   type WorkRow,
 } from '../../wire/index.ts'
 import { errorFormsOf } from '../errors/error-forms.ts'
+import { RecentErasures } from '../errors/recent-erasures.ts'
 import { WaitSources } from '../waits/wait-sources.ts'
 import { CaseSamples } from './case-samples.ts'
 import { KindRows } from './kind-rows.ts'
@@ -39,6 +40,7 @@ export class WorkTable implements WorkFeed {
   readonly cases: CaseSamples
   readonly waits: WaitSources
   readonly errors: ErrorForms
+  readonly erasures: RecentErasures
   readonly #env: Env
   readonly #nodeName: () => string
   readonly #rows = new Map<TableKind, KindRows>()
@@ -67,6 +69,11 @@ export class WorkTable implements WorkFeed {
     this.origins = new WorkOrigins(nodeName)
     for (const kind of RECENT_KINDS)
       this.#recent.set(kind, new RecentRows(env.clock, this.#rows.get(kind) as KindRows))
+    this.erasures = new RecentErasures(env.clock)
+    this.erasures.onErased((erased) => {
+      const parts = [...this.#rows.values(), ...this.#recent.values(), this.#statements]
+      for (const part of [...parts, this.examples, this.cases]) part.eraseErrors(erased)
+    })
   }
 
   /**

@@ -69,6 +69,8 @@ export interface ErrorCount {
   readonly count: number
   /** One of the messages that have this fingerprint. */
   readonly example: string
+  /** Digests of the example's job and of its tags, by which an erasure finds it. */
+  readonly owner?: readonly string[] | undefined
 }
 
 /** The answers of a dependency by their kind, such as `HTTP 404`, `no row` or `nil`. */
@@ -212,6 +214,8 @@ export interface KeptSpan extends WorkSpan {
   readonly pauses?: PauseTotals | undefined
   /** How a forwarded call has reached the node that ran it. */
   readonly route?: CallRoute | undefined
+  /** For a failure, digests of its job and of the tags, by which an erasure finds it. */
+  readonly owner?: readonly string[] | undefined
   /** The frames of the error, innermost first. Only operators get them. */
   readonly stack?: readonly string[] | undefined
   /** What the application has said with `setAttribute`. Only operators get it. */

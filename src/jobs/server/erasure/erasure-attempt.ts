@@ -1,5 +1,5 @@
 /** One attempt to erase a target from all queues. It keeps no state that a later attempt needs. */
-import { type Env, pause } from '../../../core/base/index.ts'
+import { describeThrown, type Env, pause } from '../../../core/base/index.ts'
 import { workflowOfQueue } from '../../../core/wire/index.ts'
 import {
   type Erased,
@@ -14,6 +14,8 @@ import { type ClusterQueues, NEEDS_NODE } from './cluster-queues.ts'
 import type { ErasureHost } from './erasure-host.ts'
 import type { ErasureOrder } from './erasure-order.ts'
 import type { StepInput } from './erasure-steps.ts'
+import { EvidenceErasure } from './evidence-erasure.ts'
+import type { ForeignWork } from './foreign-work.ts'
 import { type Candidate, collectorOf } from './inspect-job.ts'
 import { batchesOf, type FamilyMember, JobFamily } from './job-family.ts'
 
@@ -27,6 +29,7 @@ export interface AttemptDeps {
   readonly access: QueueAccess
   readonly host: ErasureHost
   readonly jobs: NodeJobs
+  readonly foreign: ForeignWork
   readonly queues: ClusterQueues
   readonly signal: AbortSignal
 }
@@ -38,6 +41,7 @@ export class ErasureAttempt {
   readonly #deps: AttemptDeps
   readonly #queues: ClusterQueues
   readonly #order: ErasureOrder
+  readonly #evidence: EvidenceErasure
   /** The jobs that a dry run has counted. A descendant may also be on a later page. */
   readonly #counted = new Set<string>()
   /** The queues from which no worker has taken a cleanup during the whole of `cleanupMs`. */
@@ -47,6 +51,7 @@ export class ErasureAttempt {
     this.#deps = deps
     this.#queues = deps.queues
     this.#order = order
+    this.#evidence = new EvidenceErasure(deps.host, order.request.target)
   }
 
   /** Afterwards, the `problems` of the queues say what may be left. */
@@ -78,6 +83,33 @@ export class ErasureAttempt {
     for (const queue of this.#queues.all)
       if ('tags' in target || order.touches(queue.name)) await this.#rewrite(queue, attempt)
     await this.#queues.noteClones((name) => 'tags' in target || order.touches(name))
+    if ('tags' in target) await this.#checkForeign(target.tags)
+    // If a queue has failed too, its problem is the more useful one.
+    await this.#evidence.run().catch((error: unknown) => {
+      if (this.#queues.problems.size === 0) throw error
+    })
+  }
+
+  /**
+   * Notes the queues of other clusters that have got work with these tags, and may still have it.
+   */
+  async #checkForeign(tags: Tags): Promise<void> {
+    const { env, foreign, host } = this.#deps
+    const { problems } = this.#queues
+    const ofOthers = problems.size === 0 ? await host.fabric?.foreignQueues(tags) : undefined
+    for (const place of [...(await foreign.queuesWith(tags)), ...(ofOthers ?? [])]) {
+      const sent = `work with these tags was sent to it in cluster ${place.cluster}`
+      const askedMs = env.clock.wall() * 1000
+      try {
+        if (host.fabric === undefined) throw new Error('only a node can ask that cluster')
+        if (await host.fabric.holds(place, tags))
+          problems.set(place.queue, `${sent}; erase it there`)
+        else if (Object.keys(tags).length === 1) await foreign.forget(place, tags, askedMs)
+      } catch (error) {
+        const why = describeThrown(error).message
+        problems.set(place.queue, `${sent}, which has not confirmed that it is gone (${why})`)
+      }
+    }
   }
 
   /** A large file takes longer than a call to another node may, so the question is repeated. */
@@ -139,8 +171,15 @@ export class ErasureAttempt {
     while (positions.size > 0) {
       const roots: Candidate[] = []
       for (const [queue, before] of positions) {
-        const { ids = [], next } =
-          (await this.#queues.ask(queue, 'find', { tags, ...(before && { before }) })) ?? {}
+        const {
+          ids = [],
+          letters = [],
+          next,
+        } = (await this.#queues.ask(queue, 'find', { tags, ...(before && { before }) })) ?? {}
+        if (!this.#order.request.isDryRun)
+          await this.#evidence.note(
+            letters.map(({ errors, id }) => ({ queue_name: queue.name, job_id: id, errors })),
+          )
         for (const id of ids)
           roots.push({
             queue_name: queue.name,
@@ -180,6 +219,9 @@ export class ErasureAttempt {
     const unfinished = await this.#stop(family)
     await this.#order.touch(
       family.members.flatMap(({ candidate, descendants }) => [candidate, ...descendants]),
+    )
+    await this.#evidence.note(
+      family.members.map(({ candidate, errors = [] }) => ({ ...candidate, errors })),
     )
     await this.#checkOutside()
     await this.#fenceExpected(family.members.flatMap(({ expected = [] }) => expected))

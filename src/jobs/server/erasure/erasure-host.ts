@@ -1,9 +1,13 @@
 /** What erasures need from the node, worker or client in which they run. */
-import type { Env } from '../../../core/base/index.ts'
+import type { Cancel, Env } from '../../../core/base/index.ts'
 import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
 import type { AuditRecord } from '../../../core/wire/index.ts'
 import type { PostgresQueueStore } from '../../storage/index.ts'
+import type { Tags } from '../../wire/index.ts'
 import { MISSING_MS_MAX } from '../jobs/job-dependencies.ts'
+import type { EvidenceRequest } from './evidence-erasure.ts'
+import { requestEvidenceErasure } from './evidence-requests.ts'
+import type { ForeignQueue } from './foreign-work.ts'
 
 const RECORDS_SEARCHED = 1_000
 
@@ -25,12 +29,22 @@ export interface ErasureHost {
    */
   isAudited(id: string, since: number): Promise<boolean>
   rewriteFiles(): Promise<void>
+  /** Resolves with whether there was anything to erase, and rejects if some of it is left. */
+  eraseEvidence(request: EvidenceRequest): Promise<boolean>
+  /** Only a node can ask other nodes and clusters. Its methods reject if they get no answer. */
+  readonly fabric?: {
+    /** Returns what the cluster's other nodes have noted in storages of their own. */
+    foreignQueues(tags: Tags): Promise<ForeignQueue[]>
+    holds(queue: ForeignQueue, tags: Tags): Promise<boolean>
+  }
+  /** Begins to erase evidence for the processes that have only the database. */
+  followRequests?(): Cancel | undefined
   leaveLimit(name: string, ticket: string): Promise<unknown>
 }
 
 /** Returns the host for a process that has only the database. */
 export function databaseErasureHost(
-  { clock }: Env,
+  env: Env,
   store: PostgresQueueStore,
   { clusterId, leaveLimit }: { readonly clusterId: string } & Pick<ErasureHost, 'leaveLimit'>,
 ): ErasureHost {
@@ -45,7 +59,7 @@ export function databaseErasureHost(
       store.audit.append({
         ...attempt,
         ...place,
-        at: clock.wall(),
+        at: env.clock.wall(),
         subjects: [],
         undo: null,
       }),
@@ -54,6 +68,7 @@ export function databaseErasureHost(
       return records.some((one) => one.id === id && one.outcome === 'done')
     },
     async rewriteFiles() {},
+    eraseEvidence: (request) => requestEvidenceErasure(env, store, request),
     leaveLimit,
   }
 }

@@ -19,9 +19,10 @@ import type { NodeOutputs } from '../output/node-outputs.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { ErasureHost } from './erasure-host.ts'
+import { ERASURE_REASON, failedLetters } from './failures.ts'
 import { type Candidate, inspectJob } from './inspect-job.ts'
+import { sampleTagNames } from './misspelt-tags.ts'
 
-const REASON = 'its data is being erased'
 const UNSCHEDULE_TRIES = 10
 const FOUND_AT_ONCE = 1_000
 const REWRITES_KEPT = 1_000
@@ -108,12 +109,15 @@ export class ErasureSteps {
     )
   }
 
-  /** Returns a page of the jobs with these tags, and the position of the next page. */
+  /**
+   * Returns a page of the jobs with these tags, and the position of the next page. The first page
+   * also has the errors of the dead letters, unless an older node answers.
+   */
   async find(
-    { erasure }: Queue,
+    queue: Queue,
     { before = LATEST, tags }: { tags: Tags; before?: JobScan['before'] | undefined },
   ) {
-    const page = await erasure.jobs.scan({
+    const page = await queue.erasure.jobs.scan({
       tags,
       before,
       states: STORED_STATES,
@@ -123,8 +127,21 @@ export class ErasureSteps {
     const last = page[FOUND_AT_ONCE - 1]
     return {
       ids: page.filter((job) => hasTags(job.tags, tags)).map(({ id }) => id),
+      letters: before === LATEST ? await failedLetters(queue, tags) : undefined,
       next: last === undefined ? null : { id: last.id, submittedMs: last.submittedMs },
     }
+  }
+
+  /** Returns whether any work has these tags. Another cluster may ask this, and nothing else. */
+  async holds(queue: Queue, { tags }: { tags: Tags }) {
+    const selection = { tags, untilMs: Number.MAX_SAFE_INTEGER, isDryRun: true }
+    const { deadLetters, messages } = await queue.erasure.eraseMessages(selection)
+    if (messages + deadLetters + (await this.unschedule(queue, selection)) > 0) return true
+    return (await this.find(queue, { tags })).ids.length > 0
+  }
+
+  tagNames(queue: Queue, _input: object) {
+    return sampleTagNames(queue)
   }
 
   /** See `ErasureStore.fence`. */
@@ -151,7 +168,7 @@ export class ErasureSteps {
           const job = await erasure.current(id)
           if (job === undefined || job.beganMs > beganMs || !isOpenJob(job.state as JobState))
             return []
-          return (await cancelJob({ config, jobs }, id, REASON, { force })) ? [id] : []
+          return (await cancelJob({ config, jobs }, id, ERASURE_REASON, { force })) ? [id] : []
         }),
       ),
     )

@@ -1,7 +1,7 @@
 /** Runs the erasures of a process, records them, and continues those that were left unfinished. */
 import { type Cancel, describeThrown, type Env } from '../../../core/base/index.ts'
-import { type AuditRecord, errorLine } from '../../../core/wire/index.ts'
-import { type Erased, ErasureIncompleteError } from '../../wire/index.ts'
+import { type AuditRecord, errorLine, InvalidOptionError } from '../../../core/wire/index.ts'
+import { type Erased, ErasureIncompleteError, type Tags, tagsText } from '../../wire/index.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
@@ -18,6 +18,8 @@ import {
   unmatchedAdvice,
 } from './erasure-order.ts'
 import { ErasureSteps } from './erasure-steps.ts'
+import { ForeignWork } from './foreign-work.ts'
+import { correctedTags } from './misspelt-tags.ts'
 
 /** A running order is saved this often. After three times as long, any process may continue it. */
 const RENEWAL_MS = 5_000
@@ -41,6 +43,7 @@ export interface ErasuresDeps {
 export class Erasures {
   readonly steps: ErasureSteps
   readonly host: ErasureHost
+  readonly foreign: ForeignWork
   readonly #deps: ErasuresDeps
   readonly #running = new Map<ErasureOrder, AbortController>()
   readonly #resumed = new Set<string>()
@@ -48,16 +51,19 @@ export class Erasures {
   readonly #tagNames = new Set<string>()
   #stage: 'new' | 'started' | 'closed' = 'new'
   #cancelSweep: Cancel | undefined
+  #stopFollowing: Cancel | undefined
 
   constructor(deps: ErasuresDeps) {
     this.#deps = deps
     this.host = deps.host
+    this.foreign = new ForeignWork(deps.env, () => deps.host.keys())
     this.steps = new ErasureSteps(deps.env, deps.access, deps.queues, deps.jobs.outputs, deps.host)
   }
 
   /** Begins to continue unfinished erasures. A client leaves that to nodes and workers. */
   start(): void {
     this.#stage = 'started'
+    this.#stopFollowing = this.host.followRequests?.()
     // A node with a storage of its own must first learn of the other nodes' queues.
     const { isShared } = this.host
     void this.sweep({ resumes: isShared }, isShared ? SECOND_SWEEP_MS : SWEEP_MS)
@@ -69,13 +75,15 @@ export class Erasures {
 
   close(): void {
     this.#stage = 'closed'
+    this.#stopFollowing?.()
     this.#cancelSweep?.()
     for (const controller of this.#running.values())
       controller.abort(new Error('the process is stopping'))
   }
 
   /**
-   * Rejects with `ErasureIncompleteError`, or with `StorageError` if the order cannot be stored.
+   * Rejects with `ErasureIncompleteError`, with `InvalidOptionError` if a tag is misspelt, or with
+   * `StorageError` if the order cannot be stored.
    * @param options.isRecorded Set if the caller writes the outcome to the audit log, under this id.
    */
   async erase(id: string, request: ErasureRequest, { isRecorded = false } = {}): Promise<Erased> {
@@ -87,6 +95,15 @@ export class Erasures {
       throw new ErasureIncompleteError(
         `${targetText(request.target)} cannot be counted: ${problem}`,
       )
+    const isEmpty = problem === undefined && order.total === 0
+    const meant =
+      isEmpty && 'tags' in request.target && (await this.#meantTags(request.target.tags))
+    if (meant) {
+      await order.remove()
+      throw new InvalidOptionError(
+        `erase has not found ${targetText(request.target)}, but there is work with the tags ${tagsText(meant)}; correct the name of the tag`,
+      )
+    }
     if (request.isDryRun) return order.erased
     if (problem === undefined) {
       this.#warnIfUnmatched(order)
@@ -102,6 +119,22 @@ export class Erasures {
       : this.#record(order, { id: random.ulid(), outcome: 'refused', text })
     await recording.catch(() => {})
     throw new ErasureIncompleteError(text)
+  }
+
+  /** Returns the tags that some work has, if they differ from these only in their spelling. */
+  async #meantTags(given: Tags): Promise<Tags | undefined> {
+    const { access, env } = this.#deps
+    const queues = new ClusterQueues(env, access, this.steps, new AbortController().signal)
+    await queues.refresh()
+    const used = new Set<string>()
+    for (const queue of queues.all) {
+      for (const name of (await queues.ask(queue, 'tagNames', {})) ?? []) used.add(name)
+      if (Object.keys(given).every((name) => used.has(name))) return undefined
+    }
+    const tags = correctedTags(given, used)
+    if (tags === undefined) return undefined
+    for (const queue of queues.all) if (await queues.ask(queue, 'holds', { tags })) return tags
+    return undefined
   }
 
   /** A customer without work is normal, so only the first use of some tag names can warn. */
@@ -147,7 +180,10 @@ export class Erasures {
     this.#running.set(order, controller)
     let problem: string
     try {
-      await new ErasureAttempt({ ...this.#deps, queues, signal }, order).run()
+      await new ErasureAttempt(
+        { ...this.#deps, foreign: this.foreign, queues, signal },
+        order,
+      ).run()
       if (queues.problems.size === 0) {
         await order.overtakeRepeated()
         return undefined

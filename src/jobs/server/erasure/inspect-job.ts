@@ -25,6 +25,7 @@ import { givenMsOf, scheduledMsOf } from '../front/ticks.ts'
 import { FORK_HEADER } from '../jobs/fork-run.ts'
 import { keptRunsOf } from '../jobs/job-inspection.ts'
 import { withPossibleIds } from '../jobs/planned-jobs.ts'
+import { messagesOf } from './failures.ts'
 
 /**
  * A job that is erased if it exists and meets the conditions. They protect a job that a run has
@@ -55,6 +56,8 @@ export interface InspectedJob {
   readonly tickets: readonly { readonly name: string; readonly ticket: string }[]
   /** The run and the collector that a slow process or a repeated event could still add. */
   readonly expected?: readonly JobReference[]
+  /** The messages of its errors, which the evidence may quote. */
+  readonly errors?: readonly string[]
 }
 
 const LEAF = { stage: 'ended', descendants: [], tickets: [] } as const
@@ -109,6 +112,7 @@ async function inspectHolder(queue: Queue, candidate: Candidate): Promise<Inspec
     isUntaken: job.state === 'waiting' || job.failure?.isLeased === false,
     descendants: distinct([...listed, ...relays, ...collectorOf(candidate)]),
     tickets: history.tickets,
+    errors: messagesOf([job.error, ...job.attemptLog.map(({ error }) => error), ...history.errors]),
     expected: isEvent ? expectedBy(job) : collectorOf(candidate),
   }
 }
@@ -156,7 +160,7 @@ async function inspectLetter(queue: Queue, candidate: Candidate): Promise<Inspec
   if (isTooNew(candidate, beganMs, givenMs) || !hasTags(tagsIn(headers), tags)) return null
   const { [FORK_HEADER]: fork, [JOB_WAITER_HEADER]: waiter } = headers
   if ((relay && relayIn(waiter) !== relay) || (original && fork !== id)) return null
-  return { ...LEAF, beganMs }
+  return { ...LEAF, beganMs, errors: messagesOf([letter.detail]) }
 }
 
 /** A run that a transaction has started may still be in the outbox. */
@@ -193,6 +197,7 @@ function stageOf({ config }: Queue, { failure, state }: StoredJob): InspectedJob
 async function readSteps({ erasure }: Queue, { id, submittedMs }: StoredJob) {
   const children: Candidate[] = []
   const limits = new Map<string, StepRecord['limit']>()
+  const errors: StepRecord['error'][] = []
   let original: string | undefined
   let place = 0
   for await (const list of numberedParts(erasure.jobs, id, JOB_PARTS.step)) {
@@ -200,6 +205,7 @@ async function readSteps({ erasure }: Queue, { id, submittedMs }: StoredJob) {
     for (const record of JSON.parse(list) as StepRecord[]) {
       const { at, is_submitted, limit, name, origin, relay } = record
       const job = jobOfStep(record)
+      if (record.error) errors.push(record.error)
       const planned = origin?.replacement?.abandoned.filter((one) => one.relay) ?? []
       children.push(...planned.flatMap((one) => withPossibleIds(id, one)))
       // The copied steps of a fork name the children of its original.
@@ -210,7 +216,12 @@ async function readSteps({ erasure }: Queue, { id, submittedMs }: StoredJob) {
       children.push(...(is_submitted ? [child] : withPossibleIds(id, child)))
     }
   }
-  return { children, original, tickets: [...limits.values()].flatMap((limit) => limit ?? []) }
+  return {
+    children,
+    errors,
+    original,
+    tickets: [...limits.values()].flatMap((limit) => limit ?? []),
+  }
 }
 
 async function listedDescendants({ erasure, name }: Queue, id: string): Promise<Candidate[]> {

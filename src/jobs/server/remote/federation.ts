@@ -65,6 +65,8 @@ export interface QueueFederationDeps extends QueueContext {
   absent(queue: string): readonly UnavailableQueue[]
   /** Called when a send has found no queue of this name in any cluster. */
   missed?(queue: string): void
+  /** Called for each message that leaves for another cluster. */
+  sentAbroad?(cluster: string, queue: string, options: QueueSendOptions): void
 }
 
 export interface RemoteSendInit {
@@ -207,7 +209,10 @@ export class QueueFederation {
       this.#problemOf(name, cluster, entry, isVisible) ?? remoteKeyProblem(name, options, entry)
     if (problem !== undefined) return sendResult(env.clock, id, problem)
     this.#lastActivity = env.clock.wall()
-    return this.#sends.send(this.#requestFor(name, payload, id, guarantee, init, entry))
+    const request = this.#requestFor(name, payload, id, guarantee, init, entry)
+    if (request.target_cluster !== clusterId)
+      this.#deps.sentAbroad?.(request.target_cluster, name, request.options)
+    return this.#sends.send(request)
   }
 
   /** Whether this node has the queue, or would create it for the message. */

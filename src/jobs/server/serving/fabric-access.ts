@@ -14,7 +14,7 @@ import {
   RawJson,
   remoteFailure,
 } from '../../../core/wire/index.ts'
-import type { QueueSendResult } from '../../wire/index.ts'
+import type { QueueSendOptions, QueueSendResult } from '../../wire/index.ts'
 import { QueueSenderError } from '../front/errors.ts'
 import type { Queue } from '../front/queue.ts'
 import {
@@ -36,7 +36,7 @@ import type { QueueMerging } from '../remote/merging/merging.ts'
 import { EXCHANGE_FUNCTION, REPORTS_CLONES_TAG } from '../remote/merging/node-questions.ts'
 import { type Announced, targetOf, willMerge } from '../remote/merging/ownership.ts'
 import { OutputLinks } from '../remote/output-links.ts'
-import type { JobServiceDeps } from '../service/operation.ts'
+import { type JobServiceDeps, parsed } from '../service/operation.ts'
 import type { JoinedQueues } from './joined-queues.ts'
 import { SETTLING, settleAnywhere } from './merging-calls.ts'
 import { ReplacedProcess } from './replaced-process.ts'
@@ -311,6 +311,8 @@ export class FabricAccess extends QueueAccess {
       offered.find(({ node_id }) => node_id === node) ??
       (own && cluster && { ...own, node_id: node, cluster_id: cluster })
     if (fabric === undefined || !entry) throw new QueueFunctionMissingError(queue, node, call.fun)
+    if (entry.cluster_id !== this.clusterId && kwargs.options != null)
+      this.joined?.sentAbroad(entry.cluster_id, queue, parsed(kwargs.options) as QueueSendOptions)
     const answer = await fabric.callNode(entry, { kwargs }, call)
     const why = routeFailure(answer)
     if (why !== undefined)

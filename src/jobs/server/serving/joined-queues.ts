@@ -5,9 +5,10 @@
 
 import type { FabricHost, FabricPart, SystemHost } from '../../../cluster/contract/index.ts'
 import type { QueueStorage } from '../../storage/index.ts'
-import { readOutputNews } from '../../wire/index.ts'
+import { type QueueSendOptions, readOutputNews, tagsIn } from '../../wire/index.ts'
 import { queueStorageOf } from '../front/queue-storage.ts'
 import { AnnouncedRoutes } from '../remote/announced-routes.ts'
+import { withTagsHeader } from '../front/tag-options.ts'
 import { VOTE_TOPICS } from '../remote/cross-cluster/constants.ts'
 import { explainDispatch } from '../remote/cross-cluster/explain-dispatch.ts'
 import { QueueFederation } from '../remote/federation.ts'
@@ -123,6 +124,7 @@ export class JoinedQueues {
       absent: (name) => this.absent.of(name),
       refusals: host.refusals,
       missed: (name) => this.#withdrawn.missed(name),
+      sentAbroad: (...sent) => this.sentAbroad(...sent),
     })
     this.clusters = new OnDemandSends({
       ...common,
@@ -136,6 +138,12 @@ export class JoinedQueues {
     const storage = isInPostgres ? queueStorageOf(host) : undefined
     if (storage !== undefined && 'shared' in storage)
       this.#wakeups = new WakeupBroadcaster(fabric.links, clusterId, storage.shared.wakes)
+  }
+
+  /** Notes the tags of work that leaves for another cluster, for later erasures. */
+  sentAbroad(cluster: string, queue: string, options: QueueSendOptions): void {
+    const { headers } = withTagsHeader(queue, options)
+    this.#served()?.erasures.foreign.note({ cluster, queue }, tagsIn(headers ?? undefined))
   }
 
   /** Undefined while the node's queues are off, and if they are in PostgreSQL. */

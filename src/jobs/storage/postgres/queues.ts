@@ -5,6 +5,7 @@
  * `statements` folder.
  */
 
+import { ClusterEvidence } from '../../../core/storage/postgres/cluster-evidence.ts'
 import { createPairTables } from '../../../core/storage/postgres/pairs.ts'
 import { PollWatches, type Question } from '../../../core/storage/postgres/poll-watches.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
@@ -97,6 +98,7 @@ export class PostgresQueueTables extends StoredMessages {
   readonly deployments: DeploymentTable
   readonly triggerLeases: TriggerLeaseTable
   readonly erasure: PostgresErasureTables
+  readonly evidence: ClusterEvidence
   readonly idleCheck: IdleCheck
   /** The keys that all processes of the cluster share. */
   readonly clusterKeys: ReturnType<typeof createPairTables>
@@ -146,6 +148,7 @@ export class PostgresQueueTables extends StoredMessages {
     this.deployments = new DeploymentTable(query, cluster)
     this.triggerLeases = new TriggerLeaseTable(query, cluster)
     this.erasure = new PostgresErasureTables(query)
+    this.evidence = new ClusterEvidence(deps)
     this.idleCheck = new IdleCheck(query, cluster, this.cursors)
     this.clusterKeys = createPairTables(query, clusterHome(cluster), deps)
     this.audit = new SharedAuditLog(this.clusterKeys)

@@ -4,6 +4,7 @@
  */
 
 import { heldBytes } from '../../../core/base/index.ts'
+import type { ErasedErrors } from '../../../core/telemetry/index.ts'
 import type { WorkSubject } from '../../../core/wire/index.ts'
 import type { SavedWatch } from '../../../observe/diagnosis/index.ts'
 import { seriesKey, type WorkJudge } from '../../../observe/diagnosis/index.ts'
@@ -85,6 +86,10 @@ export class Handovers {
 
   owns(judges: Judges, subject: WorkSubject): boolean {
     return isJudgedLocally(subject) || judges.of(subject)[0] === this.#nodeId
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    erased.eraseIn(this.#copies)
   }
 
   #keep(saved: SavedWatch): void {

@@ -3,8 +3,10 @@
  * spread over many nodes, so each node sends its rows to the owner of their subject. The owner sees
  * the subject as a whole and by node, and its findings join that node's other findings.
  */
+
 import { type Cancel, postgresServers, withTimeLimit } from '../../../core/base/index.ts'
 import type { StateStorage } from '../../../core/storage/index.ts'
+import type { ErasedErrors } from '../../../core/telemetry/index.ts'
 import {
   type Finding,
   JUDGE_LABEL,
@@ -176,6 +178,10 @@ export class NodeDegradations {
 
   get #name(): string {
     return nodeName(this.#running.host.settings.name, this.#running.nodeId)
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    for (const part of [this.#judge, this.#inbox, this.#handovers]) part.eraseErrors(erased)
   }
 
   #endInterval(interval: WorkInterval): void {

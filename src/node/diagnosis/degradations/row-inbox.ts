@@ -2,6 +2,7 @@
  * Collects the batches of one interval, and knows whose are missing. Batches belong to the
  * interval in which they arrive, so a wrong clock does no harm.
  */
+import type { ErasedErrors } from '../../../core/telemetry/index.ts'
 import type { WorkRow } from '../../../core/wire/index.ts'
 import type { Entry } from '../../../observe/diagnosis/index.ts'
 import type { RowBatch } from './messages.ts'
@@ -55,5 +56,9 @@ export class RowInbox {
       children: batches.flatMap(({ children = [] }) => children),
       missingNodes: new Set(missing.map(([name]) => name)),
     }
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    erased.eraseIn(this.#batches)
   }
 }

@@ -6,6 +6,7 @@
 import type { Cancel, Env } from '../../../core/base/index.ts'
 import type { CallNode } from '../../../core/rpc/index.ts'
 import type { StateStorage } from '../../../core/storage/index.ts'
+import type { ErasedErrors, RecentErasures } from '../../../core/telemetry/index.ts'
 import {
   type AcknowledgementTerms,
   type Finding,
@@ -46,6 +47,7 @@ export interface NodeProblemsDeps {
   readonly thresholds: Pick<ThresholdWatch, 'acknowledge' | 'withdraw'>
   readonly examine: SelfExamination
   cases?(): CaseSupplier
+  readonly erasures?: Pick<RecentErasures, 'eraseIn'>
   /** Returns the status of every known node. */
   statuses(): readonly ManagedStatus[]
   /** Silences for planned work, whose problems trigger no notifications. */
@@ -284,6 +286,11 @@ export class NodeProblems {
     await this.#stopKeeping?.()
   }
 
+  eraseErrors(erased: ErasedErrors): void {
+    this.#book.eraseErrors(erased)
+    erased.eraseIn(this.#own)
+  }
+
   /** Whether this node has newer information that contradicts another node's finding. */
   #isRefuted({ refutedBy = [], since = this.#clock.wall() }: Finding): boolean {
     return refutedBy.some(
@@ -302,10 +309,9 @@ export class NodeProblems {
   }
 
   #join(): void {
-    this.#book.update([
-      ...this.#own,
-      ...this.#others.findings().filter((one) => !this.#isRefuted(one)),
-    ])
+    const all = [...this.#own, ...this.#others.findings().filter((one) => !this.#isRefuted(one))]
+    this.#deps.erasures?.eraseIn(all)
+    this.#book.update(all)
     for (const id of this.#book.unattended()) this.withdraw(id)
   }
 

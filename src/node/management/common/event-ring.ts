@@ -86,6 +86,7 @@ export function createEventRing(
       eventId < lost
         ? undefined
         : Array.from(kept, ({ event }) => event).filter(({ event_id }) => event_id > eventId),
+    kept: (): ManagementEvent[] => Array.from(kept, ({ event }) => event),
     get oldestId(): string | null {
       return kept.peek()?.event.event_id ?? null
     },

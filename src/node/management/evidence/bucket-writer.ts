@@ -26,6 +26,7 @@ export class BucketWriter {
   #current: { readonly write: Waiting; readonly done: Promise<boolean> } | undefined
   #cancelTimer: Cancel | undefined
   #pausedUntilMs = 0
+  #pauses = 0
   #state: 'running' | 'draining' | 'given_up' = 'running'
 
   constructor(env: Pick<Env, 'clock' | 'log' | 'timers'>, store: Pick<BucketStore, 'add'>) {
@@ -60,6 +61,19 @@ export class BucketWriter {
     return this.#state !== 'given_up'
   }
 
+  /** Writes nothing while `work` changes the stored buckets. */
+  async pauseFor(work: () => Promise<unknown>): Promise<void> {
+    this.#pauses++
+    this.#cancelTimer?.()
+    try {
+      await this.#current?.done
+      await work()
+    } finally {
+      this.#pauses--
+      this.#schedule()
+    }
+  }
+
   /** Makes a slow {@link drain} fail after its present write. */
   giveUp(): void {
     this.#state = 'given_up'
@@ -78,7 +92,7 @@ export class BucketWriter {
   }
 
   #schedule(): void {
-    if (this.#state !== 'running' || this.#current !== undefined) return
+    if (this.#state !== 'running' || this.#current !== undefined || this.#pauses > 0) return
     const { clock, timers } = this.#env
     this.#cancelTimer?.()
     const [next] = [...this.#waiting.values()].sort((a, b) => a.dueMs - b.dueMs)

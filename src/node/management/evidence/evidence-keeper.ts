@@ -5,7 +5,13 @@
  */
 import { type Cancel, withTimeLimit } from '../../../core/base/index.ts'
 import type { NodeStorage } from '../../../core/storage/index.ts'
-import { createLog, errorFingerprint, type Log, nodeName } from '../../../core/telemetry/index.ts'
+import {
+  createLog,
+  type ErasedErrors,
+  errorFingerprint,
+  type Log,
+  nodeName,
+} from '../../../core/telemetry/index.ts'
 import type { KeptSpan } from '../../../core/wire/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { BucketStore } from './bucket-store.ts'
@@ -99,6 +105,15 @@ export class EvidenceKeeper {
 
   keepProblemTrace(traceId: string, spans: readonly KeptSpan[], expires: number): void {
     this.#parts?.recorder.addProblemTrace(traceId, spans, expires)
+  }
+
+  /** Erases errors from what is still unwritten, and lets `eraseStored` run between two writes. */
+  async erase(erased: ErasedErrors, eraseStored: () => Promise<unknown>): Promise<void> {
+    if (this.#parts === undefined) return void (await eraseStored())
+    const { recorder, writer } = this.#parts
+    recorder.flush()
+    erased.eraseIn(writer.unsaved())
+    await writer.pauseFor(eraseStored)
   }
 
   /** The next sweep makes up for one that fails. */

@@ -101,7 +101,7 @@ export class NodeManagement {
     this.#records = new NodeRecords(deps)
     this.profiles = new NodeProfiles(running, this.#records)
     const { details, history, table } = this.#records
-    const events = followedEvents(env, createEventRing(env))
+    const events = followedEvents(env, erasableEvents(running))
     const edges = () => clusterEdges(details)
     this.#changes = new FabricChanges({ env, table, catalog, problems, events, edges })
 
@@ -336,6 +336,7 @@ function queryClients({ fabric: { catalog }, host, remote }: RunningFabric) {
   const { clusterId } = host.settings
   const queries = { clock, random, clusterId, catalog, callNode: remote.callNode }
   const asking = createAsking<SelfAnswers>(queries)
+  host.work.erasures.onErased(asking.forget)
   // The query cache is cleared after each order, so that the next answer shows the change.
   const ofOrders = { patienceMs: ORDER_TIMEOUT_MS, onAsked: asking.forget }
   return { asking, patient: createAsking<ActionAnswers>({ ...queries, ...ofOrders }) }
@@ -385,3 +386,9 @@ function askableRows(table: NodeTable, asking: OwnAsking<SelfAnswers>, nodeId: s
 
 /** Runs a part of the start that reads the storage. It may repeat a part that has failed. */
 export type Restore = (part: () => Promise<void>) => Promise<void>
+
+function erasableEvents({ host }: RunningFabric) {
+  const ring = createEventRing(host.env)
+  host.work.erasures.onErased((erased) => erased.eraseIn(ring.kept()))
+  return ring
+}

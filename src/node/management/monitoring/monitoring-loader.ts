@@ -70,6 +70,10 @@ export class MonitoringLoader {
     this.#probe = machine?.probe ?? createProcessProbe()
     this.#work = new NodeWork(running, node, this.#probe)
     this.#keeper = new EvidenceKeeper({ running, log, startedAt: this.#startedAt })
+    running.host.work.erasures.holder = {
+      survey: async (work) => (await this.load()).eraser.survey(work),
+      erase: async (erasure) => (await this.load()).eraser.erase(erasure),
+    }
     if (machine === undefined)
       this.server = createMonitoringServer(running, () => this.load(), node.findHolder)
   }

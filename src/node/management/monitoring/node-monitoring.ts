@@ -39,6 +39,7 @@ import type { SelfAnswers } from '../answers/own-answers.ts'
 import { SurgeFindings } from '../answers/surge-findings.ts'
 import { LogSwitches } from '../common/log-switches.ts'
 import type { MonitoredNode } from '../common/monitored-node.ts'
+import { EvidenceEraser } from '../evidence/evidence-eraser.ts'
 import type { EvidenceKeeper } from '../evidence/evidence-keeper.ts'
 import { ProfiledFindings } from '../profiles/profiled-findings.ts'
 import { FollowedFindings } from '../waits/followed-findings.ts'
@@ -78,6 +79,7 @@ export class NodeMonitoring {
   readonly views: () => MonitorViews
   readonly managementViews: ManagementViews
   readonly compared: CaseFindings
+  readonly eraser: EvidenceEraser
   readonly #running: RunningFabric
   readonly #management: NodeManagement
   readonly #work: NodeWork
@@ -114,6 +116,7 @@ export class NodeMonitoring {
         callNode: remote.callNode,
         thresholds: telemetry.thresholds,
         examine: () => this.#findings(examine),
+        erasures: host.work.erasures,
         cases: () => this.#deliveries,
         statuses: () => this.#management.views.nodes().map(({ status }) => status),
         silences: {
@@ -149,6 +152,11 @@ export class NodeMonitoring {
     this.#workers = new WatchedWorkers(watched, place)
     this.#management = new NodeManagement({ ...given, keeper })
     const management = this.#management
+    this.eraser = new EvidenceEraser({ host, log, keeper, history: management.history })
+    host.work.erasures.onErased((erased) => {
+      for (const part of [this.degradations, problems, telemetry.alerts, telemetry.notifier])
+        part.eraseErrors(erased)
+    })
     this.#profiled = new ProfiledFindings(env.clock, management.profiles)
     this.#followed = new FollowedFindings(env, management.waits, problems)
     const { clusterId } = settings
@@ -167,7 +175,8 @@ export class NodeMonitoring {
 
   /** The handlers for the queries that other nodes can send to this node. */
   get answers(): SelfAnswers {
-    return { ...this.#management.answers, ...this.#work.answers, ...this.degradations.answers }
+    const parts = { ...this.#work.answers, ...this.degradations.answers, ...this.eraser.answers }
+    return { ...this.#management.answers, ...parts }
   }
 
   async start(crash?: ProcessCrash, restore: Restore = (part) => part()): Promise<void> {

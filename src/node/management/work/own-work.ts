@@ -7,8 +7,12 @@
  */
 
 import { BoundedQueue, type Cancel, type Env } from '../../../core/base/index.ts'
-import type { StateStorage } from '../../../core/storage/index.ts'
-import { WORK_INTERVAL_SECONDS, type WorkTable } from '../../../core/telemetry/index.ts'
+import { erasedPacked, type StateStorage } from '../../../core/storage/index.ts'
+import {
+  type ErasedErrors,
+  WORK_INTERVAL_SECONDS,
+  type WorkTable,
+} from '../../../core/telemetry/index.ts'
 import type { Durations, WorkChange, WorkInterval, WorkRow } from '../../../core/wire/index.ts'
 import { WAIT_FOR_TIMER } from '../../../core/wire/index.ts'
 import { withoutPayloads } from '../../../observe/diagnosis/index.ts'
@@ -18,7 +22,7 @@ import { HistoryArchive } from './history-archive.ts'
 import { type Encoding, unpackRows } from './packed-rows.ts'
 import { CHANGES_KEPT_SECONDS, CHANGES_MAX, StoredHistory } from './stored-history.ts'
 import { alignedRange, floorTo, type Period, WorkHistory } from './work-history.ts'
-import { type SeriesQuery, stepsOf, totalsOf, type WorkQuery } from './work-query.ts'
+import { inBatches, type SeriesQuery, stepsOf, totalsOf, type WorkQuery } from './work-query.ts'
 import { WorkTotals } from './work-totals.ts'
 
 /** The histories of nodes that have stopped, the most recently stopped first. */
@@ -161,6 +165,25 @@ export class OwnWork {
     const { at: startedAt, labels } = this.#start
     const summary = `${labels.node} shut down cleanly`
     this.#keep({ at: this.#env.clock.wall(), kind: 'stop', summary, labels, startedAt })
+  }
+
+  /** Returns the periods of all histories that this node has. */
+  periods(): Period[] {
+    return this.#histories().flatMap((history) => history.periods())
+  }
+
+  /** It changes only the memory. Each period is changed in place, whoever else holds it. */
+  async eraseErrors(erased: ErasedErrors): Promise<void> {
+    erased.eraseIn(this.#latest)
+    const erase = (one: Period) => Object.assign(one, { packed: erasedPacked(one.packed, erased) })
+    // A period that is rolled up meanwhile may have been made from some that were still whole.
+    const done = new WeakSet<Period>()
+    for (
+      let left = this.periods();
+      left.length > 0;
+      left = this.periods().filter((one) => !done.has(one))
+    )
+      await inBatches(left, (batch) => batch.map((one) => done.add(erase(one))))
   }
 
   /** Forgets this node's measurements and changes, because the archive has them. */

@@ -11,6 +11,7 @@
  */
 
 import { BoundedQueue, type Env, type LogScope } from '../../../core/base/index.ts'
+import type { ErasedErrors } from '../../../core/telemetry/index.ts'
 import {
   type AlertCause,
   type AlertEvent,
@@ -87,6 +88,10 @@ export class Alerts {
    */
   subscribe(name: string, subscriber: AlertSubscriber): () => void {
     return this.#feed.subscribe(name, subscriber)
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    erased.eraseIn([this.#live, [...this.#history]])
   }
 
   snapshot() {

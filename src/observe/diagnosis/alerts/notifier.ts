@@ -20,6 +20,7 @@ import type {
   AlertBackend,
   AlertBackendName,
   AlertEvent,
+  ErasedErrors,
   EscalationPolicy,
   NotifierConfig,
 } from '../../../core/telemetry/index.ts'
@@ -154,6 +155,10 @@ export class Notifier {
   }
 
   /** Returns the channels that are notified of an alert immediately. */
+  eraseErrors(erased: ErasedErrors): void {
+    erased.eraseIn([this.#active, this.#earlier])
+  }
+
   #targetsOf(alert: Alert): readonly string[] {
     const { channels, policy } = this.#route(alert)
     return policy === null

@@ -3,6 +3,7 @@
  * degradation is reported and when it has become the new normal.
  */
 
+import type { ErasedErrors } from '../../../core/telemetry/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import { DUPLICATE_SEND, OPEN_WORK, type WorkChange } from '../../../core/wire/index.ts'
 import type { SavedLedger } from '../accounts/ledger.ts'
@@ -245,6 +246,10 @@ export class SeriesWatch {
       this.isDegraded ||
       this.#sliced.slices.some(({ detectors }) => detectors.some((one) => one.isSuspicious))
     )
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    erased.eraseIn([this.#sliced.recent, this.#inherited, this.#found])
   }
 
   /** Adds what only the subject's other series know. */

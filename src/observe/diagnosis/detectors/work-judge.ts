@@ -10,6 +10,7 @@
  */
 
 import { callerLabel } from '../../../core/base/index.ts'
+import type { ErasedErrors } from '../../../core/telemetry/index.ts'
 import { severityOf, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
   OPEN_WORK,
@@ -183,6 +184,11 @@ export class WorkJudge {
     const degradations = this.#withAccounts(found, start)
     for (const series of this.#budget.excess(this.#watchesWithLedgers())) this.forget(series)
     return degradations
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    for (const watch of this.#watches.values()) watch.eraseErrors(erased)
+    erased.eraseIn(this.#latest)
   }
 
   /** A ledger is counted with the first series of its subject. */

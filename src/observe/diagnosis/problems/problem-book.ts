@@ -9,7 +9,9 @@
  * A problem that ends and recurs within a few minutes counts as the same problem. A problem that
  * turns out to be caused by another is no longer listed, and its id then resolves to its cause.
  */
+
 import { type Cancel, copiedText, type Env } from '../../../core/base/index.ts'
+import type { ErasedErrors } from '../../../core/telemetry/index.ts'
 import {
   type AcknowledgementTerms,
   commands,
@@ -198,6 +200,10 @@ export class ProblemBook {
     return this.#past
       .map(({ problem }) => problem)
       .sort((a, b) => (b.until ?? 0) - (a.until ?? 0) || (a.id < b.id ? -1 : 1))
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    erased.eraseIn([this.#present, this.#explained, this.#past])
   }
 
   find(id: string): Problem | undefined {

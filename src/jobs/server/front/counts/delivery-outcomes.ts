@@ -3,6 +3,7 @@
  * fail on every message. An acknowledgement costs only a few additions. Text is kept only for
  * failures.
  */
+import type { ErasedErrors } from '../../../../core/telemetry/index.ts'
 import { causeCounts } from './error-counts.ts'
 
 /**
@@ -74,6 +75,10 @@ export class DeliveryOutcomes {
       acknowledged: this.acknowledged - this.#acknowledgedBefore,
       errors: this.#errors.list(),
     }
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    erased.eraseIn([this.deaths.list(), this.#errors.list()])
   }
 
   #isOver(nowMs: number): boolean {

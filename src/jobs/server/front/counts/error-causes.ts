@@ -2,7 +2,9 @@
  * Remembers the innermost causes of each kind of error that handlers and steps have failed with.
  * Dead letters and outcomes keep the outermost message, which may say no more than "Failed query".
  */
+
 import { copiedText, type ErrorForms } from '../../../../core/base/index.ts'
+import type { ErasedErrors } from '../../../../core/telemetry/index.ts'
 import {
   errorKind,
   keptError,
@@ -67,6 +69,10 @@ export class ErrorCauses {
         this.#causes.delete(this.#causes.keys().next().value as string)
       if (id !== undefined) this.#noteMessage(`${key}\n${id}`, shown)
     }
+  }
+
+  eraseErrors(erased: ErasedErrors): void {
+    erased.eraseIn([this.#causes, this.#ofMessages])
   }
 
   #noteMessage(key: string, cause: string): void {

@@ -41,7 +41,9 @@ import {
   workflowOfQueue,
 } from '../../../../core/wire/index.ts'
 import type { QueueMessage, StepRecord } from '../../../wire/index.ts'
+import { TAGS_HEADER, tagsIn } from '../../../wire/index.ts'
 import { ErrorCauses } from './error-causes.ts'
+import { ownerOfFailure } from './failure-owner.ts'
 import { RunMeters, workflowOfRun } from './run-meters.ts'
 
 /**
@@ -82,6 +84,7 @@ interface ThrownFrames {
 type SpanTrace = Pick<KeptSpan, 'has_sender_trace' | 'trace'>
 
 interface Ending {
+  readonly owner?: KeptSpan['owner']
   readonly ms: number
   /** It is empty if the handler succeeded. */
   readonly error: string
@@ -113,6 +116,8 @@ export class MessageMeters {
   readonly #frames = new Map<string, ThrownFrames>()
   /** The traces of the messages that are being handled, if their senders have named any. */
   readonly #traceIds = new Map<string, SpanTrace>()
+  /** The header of tags of each message that is in flight, or has failed lately. */
+  readonly #tags = new Map<string, string>()
   /**
    * The runs whose present delivery a limit has cut short. Its time is not recorded, because the
    * deliveries that do the work would look slow beside it.
@@ -207,6 +212,7 @@ export class MessageMeters {
     nowMs: number,
   ): void {
     this.#noteTrace(queue, message)
+    this.#noteTags(queue, message)
     if (attempt !== 1) return
     const { delay_seconds: delay, fair_key: key } = message.options
     const waitedMs = 1000 * (this.#wallAt(nowMs) - message.created_at - delay)
@@ -239,6 +245,7 @@ export class MessageMeters {
     if (isNotable || this.#work.examples.needsOrdinary('message', queue, true, nowMs))
       this.#addSpan(meter, message.id, { ms, error: '', note, isCase })
     if (this.#traceIds.size > 0) this.#traceIds.delete(keyOf(queue, message.id))
+    if (this.#tags.size > 0) this.#tags.delete(keyOf(queue, message.id))
   }
 
   /**
@@ -252,7 +259,8 @@ export class MessageMeters {
     const isRun = workflowOfRun(queue, message.id) !== undefined
     const subject = isRun ? FAILED_RUN_TEXT.write(message.id) : `message ${message.id}`
     const meter = this.#meterOf(queue, message.consumer, message.key)
-    meter.failedOn(subject, error, ms, Math.min(ms ?? 0, note?.nestedMs ?? 0))
+    const owner = this.#noteFailure(queue, message.id, error)
+    meter.failedOn({ name: subject, owner }, error, ms, Math.min(ms ?? 0, note?.nestedMs ?? 0))
     const { frame, stack } = this.#frames.get(keyOf(queue, message.id)) ?? {}
     const isCase = this.#sample(
       meter,
@@ -263,7 +271,7 @@ export class MessageMeters {
       this.#clock.monotonic(),
       frame,
     )
-    this.#addSpan(meter, message.id, { ms: ms ?? 0, error, note, isCase, stack })
+    this.#addSpan(meter, message.id, { ms: ms ?? 0, error, note, isCase, stack, owner })
     this.#traceIds.delete(keyOf(queue, message.id))
   }
 
@@ -279,8 +287,9 @@ export class MessageMeters {
     const ms = Math.max(0, 1000 * (at - startedAt))
     const nestedMs = Math.min(ms, Math.max(0, Number(record.nested_ms) || 0))
     const failure = error === undefined ? '' : this.#failureOfStep(meter.name, error)
+    const owner = error && this.#noteFailure(queue, id, failure)
     if (error === undefined) meter.done(ms, nestedMs)
-    else meter.failedOn(FAILED_RUN_TEXT.write(id), failure, ms, nestedMs)
+    else meter.failedOn({ name: FAILED_RUN_TEXT.write(id), owner }, failure, ms, nestedMs)
     const { cases, examples } = this.#work
     examples.addPart(meter, id, ms, error && 'failed')
     const nowMs = this.#clock.monotonic()
@@ -301,6 +310,7 @@ export class MessageMeters {
       ...this.#traceOf(queue, id),
       subject: { kind: 'step', name: meter.name },
       release: labels.release,
+      ...(owner && { owner }),
       stack: stackOf(checkedStoredError(error)),
       attributes: attributeValues(attributes),
     }
@@ -354,7 +364,7 @@ export class MessageMeters {
     return true
   }
 
-  #addSpan(meter: WorkMeter, id: string, { error, isCase, ms, note, stack }: Ending): void {
+  #addSpan(meter: WorkMeter, id: string, { error, isCase, ms, note, owner, stack }: Ending): void {
     const span: KeptSpan = {
       id: copiedText(id),
       name: `handle ${meter.name}`,
@@ -365,10 +375,26 @@ export class MessageMeters {
       ...this.#traceOf(meter.name, id),
       subject: { kind: 'message', name: meter.name },
       release: meter.labels.release,
+      ...(owner && { owner }),
       stack,
       attributes: attributeValues(note?.attributes),
     }
     if (this.#work.examples.add(span, isCase)) meter.example(span)
+  }
+
+  #noteTags(queue: string, { message_id, options }: QueueMessage): void {
+    const tags = options.headers?.[TAGS_HEADER]
+    if (tags === undefined) return
+    if (this.#tags.size >= TRACE_IDS_MAX)
+      this.#tags.delete(this.#tags.keys().next().value as string)
+    this.#tags.set(copiedText(keyOf(queue, message_id)), copiedText(tags))
+  }
+
+  /** Returns the owner of the failure's evidence. */
+  #noteFailure(queue: string, id: string, error: string): string[] {
+    this.#work.erasures.noteFailure(error)
+    const tags = this.#tags.get(keyOf(queue, id))
+    return ownerOfFailure(queue, id, tagsIn(tags === undefined ? tags : { [TAGS_HEADER]: tags }))
   }
 
   #noteTrace(queue: string, { message_id, options }: QueueMessage): void {

@@ -73,7 +73,7 @@ export class RunMeters {
     const ranMs = Math.max(0, ms)
     const failure = isDone ? '' : this.#causes.latest(queue, errorOfJob(state, error) ?? state, id)
     if (isDone) meter.done(ranMs)
-    else meter.failedOn(FAILED_RUN_TEXT.write(id), failure, ranMs)
+    else meter.failedOn({ name: FAILED_RUN_TEXT.write(id) }, failure, ranMs)
 
     const noted = this.#notes.get(`${queue} ${id}`)
     this.#notes.delete(`${queue} ${id}`)

@@ -1,0 +1,66 @@
+/** How a node reaches the evidence of its cluster, when it erases. */
+import type { FabricHost, SystemHost } from '../../../cluster/contract/index.ts'
+import { ownCall, ownCaller } from '../../../core/rpc/index.ts'
+import { localEvidencePairs } from '../../../core/storage/index.ts'
+import type { ErrorSurvey } from '../../../core/telemetry/index.ts'
+import { type FunctionEntry, RawJson, REPORT_FUNCTION } from '../../../core/wire/index.ts'
+import type { EvidencePlaces } from '../erasure/evidence-erasure.ts'
+import { queueStorageOf } from '../front/queue-storage.ts'
+
+const SURVEY_MS = 10_000
+/** A node rewrites its whole file before it answers. */
+const ERASURE_MS = 600_000
+
+export async function evidenceOfNodes(
+  host: SystemHost,
+  fabric: FabricHost | undefined,
+): Promise<EvidencePlaces> {
+  const { env, settings, work } = host
+  const own = work?.erasures.holder
+  const storage = queueStorageOf(host)
+  const database = storage && 'shared' in storage ? storage.shared.evidence : undefined
+  const others = (fabric?.catalog.functionsNamed(REPORT_FUNCTION) ?? []).filter(
+    ({ cluster_id, node_id }) => cluster_id === settings.clusterId && node_id !== host.nodeId(),
+  )
+
+  /** Resolves with undefined if the node does not answer, or does not know the question. */
+  async function ask<T>(entry: FunctionEntry, name: string, question: object, limitMs: number) {
+    if (fabric === undefined || fabric.nodeProblem(entry.node_id) !== undefined) return undefined
+    const call = ownCall(env, ownCaller(settings.clusterId), REPORT_FUNCTION, limitMs)
+    const args = [name, JSON.stringify(question)]
+    const given = await fabric.callNode(entry, { args }, call).catch(() => undefined)
+    const answer = given instanceof RawJson ? given.parse() : given
+    return typeof answer === 'string' ? ((JSON.parse(answer) as T | null) ?? undefined) : undefined
+  }
+
+  // A node without monitoring may still have the evidence of its earlier runs.
+  const ownPairs = own || !storage ? undefined : storage.keys
+  return {
+    pairs:
+      (await database?.pairs()) ??
+      (ownPairs && localEvidencePairs(ownPairs, () => env.clock.wall() * 1000)),
+    async surveyNodes(erased) {
+      const asked = others.map((one) => ask<ErrorSurvey>(one, 'surveyErrors', erased, SURVEY_MS))
+      return (await Promise.all([own?.survey(erased), ...asked])).filter((one) => one !== undefined)
+    },
+    async eraseAtNodes(erasure) {
+      await own?.erase(erasure)
+      const answers = new Map<string, string | undefined>()
+      const holders = await database?.holders()
+      for (const node of holders ?? []) if (node !== host.nodeId()) answers.set(node, undefined)
+      await Promise.all(
+        others.map(async (entry) => {
+          const answer = await ask<string>(entry, 'eraseErrors', erasure, ERASURE_MS)
+          // A replica that has ended has left its evidence in the database.
+          const hasEnded = holders !== undefined && fabric?.nodeProblem(entry.node_id) !== undefined
+          if (!hasEnded) answers.set(entry.node_id, answer)
+        }),
+      )
+      return [...answers].flatMap(([node, answer]) => {
+        const why =
+          answer ?? fabric?.nodeProblem(node)?.text ?? 'it has not answered, or needs an upgrade'
+        return why === '' ? [] : `node ${node} may still have its errors as evidence (${why})`
+      })
+    },
+  }
+}
