@@ -93,7 +93,7 @@ export interface SystemHost {
    * The keys of the option `encryption`. Only the queue system knows their type.
    * @internal
    */
-  readonly keyring?: object | undefined
+  readonly keyring?: { readonly current: string | undefined } | undefined
   /**
    * Whether the node is the passive one of a command.
    * @internal

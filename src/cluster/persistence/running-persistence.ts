@@ -45,6 +45,7 @@ const RESTORED =
 export function createPersistence({
   env,
   exchange,
+  keyring,
   settings,
   storage: open,
 }: SystemHost): System<Persistence, PersistenceSnapshot> {
@@ -74,6 +75,8 @@ export function createPersistence({
     if (!isDurable) return
     topics = new BacklogStore(env, exchange.backlog, logs)
     await topics.restore()
+    // A publication that is routed to an encrypted queue would lie beside it in plain text.
+    if (keyring?.current !== undefined) await topics.discard()
   }
 
   function restoreCatalog(text: string, { catalog }: FabricHost): void {

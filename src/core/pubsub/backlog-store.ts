@@ -67,6 +67,7 @@ export class BacklogStore {
   #length = 0
   #isFailing = false
   #isClosed = false
+  #isDiscarded = false
   #cancel: Cancel = () => {}
   #flushing: Promise<void> = Promise.resolve()
 
@@ -93,6 +94,13 @@ export class BacklogStore {
       this.#next = 0
     }
     this.#backlog.whenAdded(() => this.#schedule())
+  }
+
+  /** Deletes the stored messages, and stores no more. The backlog in memory stays. */
+  async discard(): Promise<void> {
+    this.#isDiscarded = true
+    this.#backlog.whenAdded(() => {})
+    if (this.#length > 0) await this.#logs.trim(LOG, Number.MAX_SAFE_INTEGER)
   }
 
   /** Writes the remaining messages, and stops writing after that. */
@@ -173,6 +181,7 @@ export class BacklogStore {
   }
 
   async #flush(): Promise<void> {
+    if (this.#isDiscarded) return
     // Messages added from now on schedule the next flush.
     if (!this.#isClosed) this.#backlog.whenAdded(() => this.#schedule())
     try {

@@ -4,6 +4,7 @@ import { isEncryptionError } from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { newName, useDatabase } from '../database-client/database.ts'
+import { filesIn } from '../erasure/stored.ts'
 import { withKeys } from './keys.ts'
 import { eventually, inSqlite, nodesOn, serve, startWaiting } from './nodes.ts'
 
@@ -12,6 +13,16 @@ const outcomeOf = (call: Promise<unknown>) =>
     () => 'accepted',
     (error) => (isEncryptionError(error) ? 'refused' : String(error)),
   )
+
+it('stores no publication in plain text', async () => {
+  const settings = inSqlite()
+  const node = await nodesOn(settings).start(withKeys('k1'))
+  node.publish('orders.paid', 'private marker')
+  await node.stop()
+  expect(
+    (await filesIn(String(settings.persistenceConfig?.dataDir))).includes('private marker'),
+  ).toBe(false)
+})
 
 describe.runIf(isPostgresNeeded)('a process with a current key', () => {
   const database = useDatabase()

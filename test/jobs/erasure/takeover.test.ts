@@ -33,6 +33,7 @@ function setUp() {
     const host = {
       isShared: true,
       keys: () => keys,
+      eraseEvidence: async () => false,
       isAudited: vi.fn(async (id: string) => written().some((one) => one.id === id)),
       async audit(record: object) {
         await gates.get('audit')

@@ -7,8 +7,8 @@ import type { FabricHost, FabricPart, SystemHost } from '../../../cluster/contra
 import type { QueueStorage } from '../../storage/index.ts'
 import { type QueueSendOptions, readOutputNews, tagsIn } from '../../wire/index.ts'
 import { queueStorageOf } from '../front/queue-storage.ts'
-import { AnnouncedRoutes } from '../remote/announced-routes.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
+import { AnnouncedRoutes } from '../remote/announced-routes.ts'
 import { VOTE_TOPICS } from '../remote/cross-cluster/constants.ts'
 import { explainDispatch } from '../remote/cross-cluster/explain-dispatch.ts'
 import { QueueFederation } from '../remote/federation.ts'
@@ -89,8 +89,7 @@ export class JoinedQueues {
       env,
       clusterId,
       catalog,
-      keys: () =>
-        !isInPostgres && host.storage()?.isDurable ? host.storage()?.keys : undefined,
+      keys: () => (!isInPostgres && host.storage()?.isDurable ? host.storage()?.keys : undefined),
     })
     this.absent = new UnavailableQueues({
       env,
