@@ -16,9 +16,10 @@ describe('a bridge between queues', () => {
     await bridge.integrate(hub('port', 'regional', 'eu'))
     expect(await bridge.send('quay', message, 'port')).toBe(true)
     await bridge.integrate(hub('dock', 'local', 'us'))
-    expect(await bridge.send('quay', message, 'dock')).toBe(false)
-    expect(await bridge.send('quay', message, 'nowhere')).toBe(false)
-    expect(await bridge.send('nowhere', message, 'quay')).toBe(false)
+    const refusal = { code: 'refused_by_ledger_queue' }
+    await expect(bridge.send('quay', message, 'dock')).rejects.toMatchObject(refusal)
+    await expect(bridge.send('quay', message, 'nowhere')).rejects.toMatchObject(refusal)
+    await expect(bridge.send('nowhere', message, 'quay')).rejects.toMatchObject(refusal)
     expect(bridge.status()).toMatchObject({
       total_hubs: 3,
       local_hubs: 2,
@@ -60,7 +61,7 @@ describe('a bridge between queues', () => {
       deliver: () => Promise.reject(new Error('no ship')),
     })
     for (const id of ['quay', 'port']) await bridge.integrate(hub(id, 'regional', 'eu'))
-    expect(await bridge.send('quay', message, 'port')).toBe(false)
+    await expect(bridge.send('quay', message, 'port')).rejects.toThrow('no ship')
     expect(bridge.status().hub_metrics.quay).toMatchObject({ messages_failed: 1, queue_depth: 0 })
   })
 

@@ -5,15 +5,11 @@
  * Everything runs in one process. The `deliver` option transports messages to the destination hub,
  * for example through a fabric queue or a call.
  */
-import {
-  describeThrown,
-  type Env,
-  type LogScope,
-  withOwnMethods,
-} from '../../../core/base/index.ts'
+import { type Env, type LogScope, withOwnMethods } from '../../../core/base/index.ts'
 import { createGenesis } from '../chain/block.ts'
 import { createChain } from '../chain/chain.ts'
 import { createLedger, type Ledger } from '../chain/ledger.ts'
+import { LedgerQueueError } from '../queue/errors.ts'
 import { createLedgerQueue, type LedgerQueue } from '../queue/ledger-queue.ts'
 import { type QueueMessage, type QueueMessageInit, queueMessage } from '../queue/message.ts'
 import type { QueuePolicy } from '../queue/policy.ts'
@@ -72,11 +68,10 @@ export interface QueueBridge {
    */
   integrate(hub: QueueHub): Promise<LedgerQueue>
   /**
-   * Sends a message from one hub to another.
-   * @returns Whether a route exists and the message was sent along it. The reason for a failure is
-   *   logged.
+   * Sends a message from one hub to another, and resolves with true when it has arrived. Rejects
+   * with `LedgerQueueError` if there is no such hub or no route, or with the error of `deliver`.
    */
-  send(senderHub: string, message: QueueMessageInit, destinationHub: string): Promise<boolean>
+  send(senderHub: string, message: QueueMessageInit, destinationHub: string): Promise<true>
   /**
    * Proposes a routing policy for all hubs. Rejects with DaoError or LedgerQueueError if the
    * proposal is not accepted for a vote.
@@ -149,26 +144,16 @@ class HubBridge implements QueueBridge {
     return queue
   }
 
-  async send(
-    senderHub: string,
-    message: QueueMessageInit,
-    destinationHub: string,
-  ): Promise<boolean> {
+  async send(senderHub: string, message: QueueMessageInit, destinationHub: string): Promise<true> {
     const sender = this.#joined.get(senderHub)
-    if (sender === undefined) {
-      this.#log.warn(`message for ${destinationHub} not sent: there is no hub ${senderHub}`)
-      return false
-    }
+    if (sender === undefined) throw new LedgerQueueError(`there is no hub ${senderHub}`)
     try {
       await this.#route(sender, message, destinationHub)
       recordDelivery(sender, true)
       return true
     } catch (error) {
       recordDelivery(sender, false)
-      this.#log.warn(
-        `message for ${destinationHub} not sent by ${senderHub}: ${describeThrown(error).message}`,
-      )
-      return false
+      throw error
     }
   }
 
@@ -212,11 +197,13 @@ class HubBridge implements QueueBridge {
     const { hub, queue } = sender
     const hubs = new Map([...this.#joined].map(([id, joined]) => [id, joined.hub]))
     const destination = hubs.get(destinationHub)
-    if (destination === undefined) throw new Error(`there is no hub ${destinationHub}`)
+    if (destination === undefined) throw new LedgerQueueError(`there is no hub ${destinationHub}`)
     const message = queueMessage(this.#env, given)
     const way = routeBetween(hubs, hub, destination, message)
     if (way === undefined)
-      throw new Error(`no coordinators connect the regions ${hub.region} and ${destination.region}`)
+      throw new LedgerQueueError(
+        `no coordinators connect the regions ${hub.region} and ${destination.region}`,
+      )
     const wrapped = await queue.submit({
       ...message,
       message_type: 'federation_routed',
