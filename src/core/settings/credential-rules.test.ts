@@ -153,6 +153,10 @@ describe('a protection that is configured but has no effect', () => {
       'monitoringLocalAccess: has no effect',
       { monitoringLocalAccess: false, monitoringRequireToken: false },
     ],
+    [
+      'discoveryRateLimitRequestsPerMinute: has no effect',
+      { discoveryRateLimitRequestsPerMinute: 5, discoveryRateLimitWindowSeconds: 0 },
+    ],
   ])('is refused: %s', (text, input) => {
     expect(() => resolveSettings(input)).toThrow(text)
   })
@@ -164,14 +168,6 @@ describe('a protection that is configured but has no effect', () => {
 
   it.each<[string, SettingsInput]>([
     ['monitoringLocalAccess: is off and no token may read', { monitoringLocalAccess: false }],
-    [
-      'discoveryRateLimitRequestsPerMinute: has no effect',
-      { discoveryRateLimitRequestsPerMinute: 5, discoveryRateLimitWindowSeconds: 0 },
-    ],
-    [
-      'discoveryRateLimitRequestsPerMinute: -5 is read as 0',
-      { discoveryRateLimitRequestsPerMinute: -5 },
-    ],
   ])('causes a warning: %s', (text, input) => {
     expect(warnings(input)).toEqual([expect.stringContaining(text)])
   })

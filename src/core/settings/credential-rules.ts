@@ -90,7 +90,7 @@ function checkProtections(
   if (discoveryRateLimitRequestsPerMinute > 0 && discoveryRateLimitWindowSeconds === 0)
     place
       .setting('discoveryRateLimitRequestsPerMinute')
-      .warn(`has no effect: ${keyIn(place, 'discoveryRateLimitWindowSeconds')} is 0`)
+      .badValue(`has no effect: ${keyIn(place, 'discoveryRateLimitWindowSeconds')} is 0`)
 }
 
 /** Returns whether any token grants access to the monitoring service. */

@@ -155,7 +155,17 @@ describe('settings from the environment', () => {
     )
   })
 
-  it('cause a warning if they are misspelt, but unrelated variables do not', () => {
+  it.for([
+    ['MPREG_DATABSE_URL', 'MPREG_DATABASE_URL'],
+    ['MPREG_AUTH_TOKEN', 'MPREG_AUTH_TOKENS'],
+    ['MPREG_DEFAULTS__PERSISTENCE_CONFIG_DATA_DIR', 'MPREG_PERSISTENCE_CONFIG__DATA_DIR'],
+  ] as const)('are refused if they are misspelt, like %s', ([name, meant]) => {
+    const message = `${name}: no setting has this environment variable, did you mean ${meant}?`
+    expect(failure({ [name]: 'x' }).message).toBe(message)
+    expect(() => settingsFromEnvironment({ [name]: 'x' })).toThrow(message)
+  })
+
+  it('cause a warning if they are unknown, but unrelated variables do not', () => {
     const { settings, warnings } = operatorSettings({
       environment: {
         MPREG_PROT: '1',

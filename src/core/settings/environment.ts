@@ -5,7 +5,7 @@
 import { resolve } from 'node:path'
 import { hiddenVariables, memberAt } from '../base/index.ts'
 import { JsonTextError, parseJsonText } from '../files/index.ts'
-import { nearestName } from '../telemetry/index.ts'
+import { editDistance, nearestName } from '../telemetry/index.ts'
 import { type AnyKind, type AnySetting, checkFields, isObject } from './kinds.ts'
 import { type GivenSetting, overlaid, valueOfText, withValues } from './layers.ts'
 import { camelCase, Place, quote, snakeCase } from './report.ts'
@@ -17,7 +17,7 @@ import { isOtherVariable, type SettingVariable, settingVariables } from './varia
  * The prefix of variables that only supply a default. Container images and service units use it,
  * because a plain variable would override the user's settings file.
  */
-export const DEFAULTS = 'MPREG_DEFAULTS__'
+const DEFAULTS = 'MPREG_DEFAULTS__'
 
 /** A symbol survives spreading, and is not taken for a setting. */
 const FALLBACKS = Symbol('MPREG_DEFAULTS')
@@ -31,9 +31,9 @@ export type Environment = Readonly<Record<string, string | undefined>>
  * The values of `MPREG_DEFAULTS__` variables can be read from the result, but spreading it does not
  * put them over the program's own settings. `createNode` uses them where the program sets nothing.
  *
- * A variable that may be a mistyped setting is reported as a warning of the process.
+ * A variable that belongs to no setting is reported as a warning of the process.
  *
- * @throws SettingsError naming every variable with a wrong value
+ * @throws SettingsError naming every variable with a wrong value or a misspelt name
  */
 export function settingsFromEnvironment(environment: Environment = process.env): SettingsInput {
   const { defaults, given: chosen, warnings } = givenByEnvironment(environment)
@@ -79,7 +79,7 @@ export interface GivenByEnvironment {
   /** The settings from variables such as `MPREG_DEFAULTS__PORT`. A settings file overrides them. */
   readonly defaults: readonly GivenSetting[]
   readonly given: readonly GivenSetting[]
-  /** One line for each variable that looks like a mistyped setting. */
+  /** One line for each variable that belongs to no setting, and may be the application's own. */
   readonly warnings: readonly string[]
 }
 
@@ -106,16 +106,29 @@ export function givenByEnvironment(environment: Environment): GivenByEnvironment
   const given: GivenSetting[] = []
   for (const [name, text] of texts) {
     const isDefault = name.startsWith(DEFAULTS)
-    const variable = variables.get(isDefault ? `MPREG_${name.slice(DEFAULTS.length)}` : name)
-    if (variable !== undefined)
-      (isDefault ? defaults : given).push(givenBy({ ...variable, name }, text))
-    else {
-      const nearest = nearestName(name, variables.keys())
-      const advice = nearest === undefined ? '' : `, did you mean ${nearest}?`
-      warnings.push(`${name}: no setting has this environment variable${advice}`)
+    const plainName = isDefault ? `MPREG_${name.slice(DEFAULTS.length)}` : name
+    const variable = variables.get(plainName)
+    if (variable !== undefined) {
+      ;(isDefault ? defaults : given).push(givenBy({ ...variable, name }, text))
+      continue
     }
+    const nearest = variables.get(nearestName(plainName, variables.keys()) ?? '')
+    const message = `no setting has this environment variable${nearest ? `, did you mean ${nearest.name}?` : ''}`
+    if (nearest !== undefined && isMisspelling(plainName, nearest.name)) {
+      const fault = { code: 'settings_unknown_key', message } as const
+      given.push({ name, path: nearest.path, value: null, fault })
+    } else warnings.push(`${name}: ${message}`)
   }
   return { defaults, given, warnings }
+}
+
+/**
+ * Applications have `MPREG_` variables of their own, so only a name that is very close to a
+ * setting's counts. Short names resemble too many others.
+ */
+function isMisspelling(name: string, setting: string): boolean {
+  const editsMax = Math.min(2, Math.floor((setting.length - 'MPREG_'.length) / 8))
+  return editDistance(name, setting, editsMax) <= editsMax
 }
 
 function givenBy({ kind, name, path }: SettingVariable, text: string): GivenSetting {

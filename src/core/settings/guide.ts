@@ -95,7 +95,8 @@ with two underscores:
 - An empty variable counts as not set.
 - The prefix \`MPREG_DEFAULTS__\`, as in \`MPREG_DEFAULTS__PORT\`, changes a setting's default, so a settings file can
   still override it. The container image and the systemd unit use such variables.
-- An invalid value is an error. An unknown \`MPREG_\` variable causes a warning that suggests the closest valid name.
+- An invalid value is an error, and so is a name that differs from a setting's long name by a letter or two. Any other
+  unknown \`MPREG_\` variable may be the application's own, so it causes only a warning.
 - \`MPREG_MONITORING_TOKEN\` is the token that [commands](cli.md#environment) send. To set the token that a node accepts, use
   \`MPREG_NODE_MONITORING_TOKEN\`.
 - \`MPREG_FEDERATION_CONFIG\` names a file for the command line. To configure a node's federation, use the nested

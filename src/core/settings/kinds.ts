@@ -345,25 +345,6 @@ export function oneOf<const Choice extends string>(
   }
 }
 
-/** One of the given strings. Any other string is replaced by `fallback`, with a warning. */
-export function oneOfElse<const Choice extends string>(
-  choices: readonly Choice[],
-  fallback: NoInfer<Choice>,
-  { anyCase = false } = {},
-): Kind<Choice, Choice> {
-  const strict = oneOf(choices, { anyCase })
-  return {
-    ...strict,
-    check(raw, place) {
-      if (typeof raw !== 'string') return place.wrongType(strict.name, raw)
-      const found = choices.find((choice) => choice === (anyCase ? raw.trim().toLowerCase() : raw))
-      if (found === undefined)
-        place.warn(`${quote(raw)} is not ${strict.name}; "${fallback}" is used`)
-      return found ?? fallback
-    },
-  }
-}
-
 /**
  * A URL of the form `scheme://host:port` with one of the given schemes. The user name, password and
  * query are masked on display.

@@ -220,12 +220,12 @@ describe('settings from a file', () => {
     })
   })
 
-  it('cause a warning about bridges that have no effect because no mode was chosen', () => {
-    const { warnings } = load(
+  it('are refused if bridges would have no effect because no mode was chosen', () => {
+    const { message } = failure(
       'isolated.toml',
       '[federation_config]\nallowed_foreign_cluster_ids = ["bergen"]\n',
     )
-    expect(warnings.join()).toMatch(/federation_config.*no effect under "strict_isolation"/)
+    expect(message).toMatch(/federation_config.*its mode is "strict_isolation"/)
   })
 
   it('are refused if the federation table requires something that nothing would enforce', () => {

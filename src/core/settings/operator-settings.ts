@@ -3,7 +3,7 @@
  * overrides the file, which overrides the defaults.
  */
 import { memberAt } from '../base/index.ts'
-import { DEFAULTS, type Environment, givenByEnvironment } from './environment.ts'
+import { type Environment, givenByEnvironment } from './environment.ts'
 import { isObject } from './kinds.ts'
 import { type GivenSetting, overlaid, withValues } from './layers.ts'
 import { readSettingsFile } from './load.ts'
@@ -74,9 +74,7 @@ export function operatorSettings(
 
   return {
     settings,
-    // Drop warnings about `MPREG_DEFAULTS__` variables. A default that the file makes irrelevant is
-    // not the user's mistake.
-    warnings: [...variables.warnings, ...warnings.filter((line) => !line.startsWith(DEFAULTS))],
+    warnings: [...variables.warnings, ...warnings],
     givenApart: new Set(given.map(({ path }) => path[0] ?? '')),
     originOf,
     show: () => shownSettings(settings, originOf),

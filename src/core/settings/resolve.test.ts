@@ -193,17 +193,13 @@ describe('normalisation', () => {
     ])
   })
 
-  it('reads negative audit sizes and rate limits as 0', () => {
-    const settings = settingsOf({
+  it('refuses negative audit sizes and rate limits', () => {
+    const problems = problemsOf({
       discoveryAccessAuditMaxEntries: -1,
       discoveryRateLimitRequestsPerMinute: -5,
       discoveryRateLimitWindowSeconds: -0.5,
     })
-    expect([
-      settings.discoveryAccessAuditMaxEntries,
-      settings.discoveryRateLimitRequestsPerMinute,
-      settings.discoveryRateLimitWindowSeconds,
-    ]).toEqual([0, 0, 0])
+    expect(problems).toHaveLength(3)
   })
 
   it('trims the tenant header, and treats a blank one as unset', () => {
@@ -213,15 +209,11 @@ describe('normalisation', () => {
     expect(settingsOf({ discoveryTenantHeader: ' ' }).discoveryTenantHeader).toBeNull()
   })
 
-  it('falls back to the default for an unknown link-state or spec mode, with a warning', () => {
-    const { settings, warnings } = resolveSettings({
-      fabricLinkStateMode: 'Prefer' as never,
-      rpcSpecGossipMode: ' FULL ' as never,
-    })
-    expect([settings.fabricLinkStateMode, settings.rpcSpecGossipMode]).toEqual(['disabled', 'full'])
-    expect(warnings).toEqual([
-      'fabricLinkStateMode: "Prefer" is not one of "disabled", "prefer", "only"; "disabled" is used',
+  it('refuses an unknown link-state mode, and reads the spec mode in any case', () => {
+    expect(problemsOf({ fabricLinkStateMode: 'Prefer' as never })).toEqual([
+      expect.stringContaining('fabricLinkStateMode: expected one of'),
     ])
+    expect(settingsOf({ rpcSpecGossipMode: ' FULL ' as never }).rpcSpecGossipMode).toBe('full')
   })
 
   it('reads the log level case-insensitively', () => {
@@ -287,10 +279,10 @@ describe('rules across settings', () => {
       expect(resolveSettings({ fabricHubs, federationConfig }).warnings).toEqual([])
   })
 
-  it('warn about a federation configuration that is written for another cluster', () => {
-    expect(
-      resolveSettings({ clusterId: 'oslo', federationConfig: { localClusterId: 'moss' } }).warnings,
-    ).toEqual(['federationConfig: its local cluster "moss" is not the cluster of the node, "oslo"'])
+  it('refuse a federation configuration that is written for another cluster', () => {
+    expect(problemsOf({ clusterId: 'oslo', federationConfig: { localClusterId: 'moss' } })).toEqual(
+      ['federationConfig: its local cluster "moss" is not the cluster of the node, "oslo"'],
+    )
   })
 
   it('warn about debug scopes that select nothing', () => {

@@ -214,12 +214,12 @@ function resolveFederation(settings: Settings, place: Place): FederationConfig {
     config.federationMode === 'strict_isolation' &&
     config.explicitBridges.length + config.allowedForeignClusterIds.length > 0
   ) {
-    place.warn(
-      'its bridges and allowed clusters have no effect under "strict_isolation", which is the default mode',
+    place.badValue(
+      'has bridges or allowed clusters, but its mode is "strict_isolation", which is the default: set its mode to "explicit_bridging", or remove them',
     )
   }
   if (localClusterId !== clusterId)
-    place.warn(
+    place.badValue(
       `its local cluster "${localClusterId}" is not the cluster of the node, "${clusterId}"`,
     )
   const explicitBridges = config.explicitBridges.map((bridge) => {

@@ -36,7 +36,6 @@ import {
   number,
   type OptionalInput,
   oneOf,
-  oneOfElse,
   openUrl,
   optional,
   path,
@@ -79,8 +78,8 @@ export type PortCallback = (port: number) => void | Promise<void>
 const nodeUrls = list(url('ws', 'wss', 'tcp', 'tcps'))
 const names = list(text())
 /** A count, rate or window that 0 disables. A negative value is treated as 0. */
-const countOrOff = refine(integer(), offBelowZero)
-const secondsOrOff = refine(seconds(), offBelowZero)
+const countOrOff = integer({ min: 0 })
+const secondsOrOff = seconds({ min: 0 })
 /** A period of at least one second. A smaller value is treated as 1. */
 const secondsFromOne = refine(seconds(), (value) => Math.max(1, value))
 const defaultsKind: Kind<'0.8'> = {
@@ -306,7 +305,7 @@ const gossip = {
   ),
   topicTags: optional(names, 'Tags of these topics in the catalog.'),
   rpcSpecGossipMode: setting(
-    oneOfElse(['summary', 'full'], 'summary', { anyCase: true }),
+    oneOf(['summary', 'full'], { anyCase: true }),
     'summary',
     'What the node announces of a function: a summary, or its whole specification.',
   ),
@@ -415,7 +414,7 @@ const routing = {
     'Time between key announcements.',
   ),
   fabricLinkStateMode: setting(
-    oneOfElse(['disabled', 'prefer', 'only'], 'disabled'),
+    oneOf(['disabled', 'prefer', 'only']),
     'disabled',
     'Whether link-state routes are disabled, preferred over other routes, or used exclusively.',
   ),
@@ -997,11 +996,6 @@ export interface SettingsInput extends OptionalInput<typeof settingFields> {}
 export type FederationConfig = Settings['federationConfig']
 /** @internal */
 export type PersistenceConfig = NonNullable<Settings['persistenceConfig']>
-
-function offBelowZero(value: number, place: Place): number {
-  if (value < 0) place.warn(`${value} is read as 0`)
-  return Math.max(0, value)
-}
 
 /**
  * Normalises DNS zone names to lower case without surrounding whitespace or dots, and drops empty

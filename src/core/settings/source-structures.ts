@@ -158,7 +158,7 @@ const discoverySource = refine(
     for (const [name, protocols] of Object.entries(sourceFields)) {
       const value = source[name as keyof typeof source]
       if (value !== null && value !== false && !protocols.includes(source.protocol))
-        place.setting(name).warn(`has no effect: it is for ${protocols.join(', ')}`)
+        place.setting(name).badValue(`is only for ${protocols.join(', ')}: remove it`)
     }
     const needed = { static_config: 'configPath', http_endpoint: 'discoveryUrl' }[
       source.protocol as string
