@@ -223,7 +223,7 @@ function statusOf(
   const { keys, snapshot_restored_route_keys, snapshot_saved_route_keys } = routeTrust()
   return {
     enabled: true,
-    mode: mode === 'off' ? 'memory' : mode,
+    mode,
     data_dir: mode === 'postgres' ? '' : storageDirectory(settings),
     ...(mode === 'sqlite' && { sqlite_path: placeOf(storage) }),
     ...(mode === 'postgres' && { postgres: placeOf(storage) }),

@@ -255,7 +255,11 @@ function nodeOf(outcome: Outcome): Node {
 }
 
 function failureOf(error: unknown): Outcome {
-  if ([InvalidOptionError, NoStorageError, SettingsError].some((type) => error instanceof type))
+  if (
+    error instanceof InvalidOptionError ||
+    error instanceof NoStorageError ||
+    error instanceof SettingsError
+  )
     return { kind: 'refused', error }
   const reason = error instanceof Error ? error.message : String(error)
   const remedy = Object(error).code === 'storage_in_use' ? `. ${SHARING}` : ''

@@ -36,10 +36,14 @@ export function watchSettings(
 ): WatchSettings {
   const names = Object.keys(given).filter((name) => PREFIX.test(name) && given[name]?.trim())
   const keyOf = (name: string): string => name.replace(PREFIX, '')
+  // In production, personal tokens need this choice.
+  const choosesMemory = (name: string): boolean =>
+    keyOf(name) === 'PERSISTENCE_CONFIG__MODE' && given[name]?.trim() === 'memory'
   const unused = names.filter(
     (name) =>
       UNUSED.includes(keyOf(name)) ||
-      UNUSED_SUBSYSTEMS.includes(subsystemOfVariable(`MPREG_${keyOf(name)}`)),
+      (UNUSED_SUBSYSTEMS.includes(subsystemOfVariable(`MPREG_${keyOf(name)}`)) &&
+        !choosesMemory(name)),
   )
   const used = names.filter(
     (name) => !unused.includes(name) && !(isChild && OF_PARENT.includes(keyOf(name))),

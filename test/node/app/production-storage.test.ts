@@ -119,7 +119,7 @@ it('a node that chooses memory holds queues', async () => {
 })
 
 it('the nodes of a test fabric hold queues', async () => {
-  using fabric = await createTestFabric({ nodes: 1 })
+  using fabric = await createTestFabric({ nodes: 1, seed: 1 })
   await fabric.settle(fabric.node(0).declareQueue('mails'))
   expect(queuesOf(fabric.node(0))).toEqual(['mails'])
 })

@@ -6,6 +6,7 @@ import { createTestFabric } from '../../../src/testing.ts'
 async function setUp(nodes: number, settings: SettingsInput = {}) {
   const fabric = await createTestFabric({
     nodes,
+    seed: 1,
     settings: { rpcRequestTimeoutSeconds: 600, ...settings },
   })
   const node = fabric.node(0)
@@ -71,7 +72,7 @@ it.for([
 
 it('a node that waits for a call starts no call of a client', async () => {
   using world = await setUp(1)
-  const client = await world.fabric.client(0, { failFast: true })
+  const client = await world.fabric.client(0)
   void outcomeOf(world.node.call('transfer', 5_000))
   void world.node.stop()
   await world.run(1_000)

@@ -17,6 +17,20 @@ describe('stopOnSignals', () => {
     )
   })
 
+  it('lets a running call finish before it closes the clients and cleans up', async () => {
+    const program = await startProgram('calling')
+    program.signal()
+    await program.printed('workers')
+    program.goOn()
+
+    expect(await program.ended).toEqual([0, null])
+    expect(program.steps().slice(2)).toEqual([
+      'transfer ended with a call',
+      'clients',
+      'cleanup with 0 listeners',
+    ])
+  })
+
   it('exits a process even if it was not given the other parts of that process', async () => {
     const program = await startProgram('bare')
 

@@ -73,6 +73,13 @@ else {
   })
 }
 if (variant === 'short') node.stopOnSignals({ cleanup: [() => new Promise(() => {})] })
+if (variant === 'calling') {
+  node.register('transfer', async () => {
+    await mayGoOn()
+    console.log(`transfer ended with ${await client.call('echo', 'a call')}`)
+  })
+  node.stopOnSignals({ workers: [() => void node.call('transfer')] })
+}
 if (variant === 'failing')
   node.stopOnSignals({ workers: [() => Promise.reject(new Error('jammed'))] })
 console.log(port)
