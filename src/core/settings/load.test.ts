@@ -151,7 +151,7 @@ describe('settings from a file', () => {
   it('are split at the commas if a list is written as one string', () => {
     const { settings, warnings } = load(
       'commas.toml',
-      'resources = "cpu, gpu"\nnode_tags = ["a,b"]\npeers = "ws://a:1,ws://b:2"\nfederation_config.allowed_foreign_cluster_ids = "beta, gamma"',
+      'resources = "cpu, gpu"\nnode_tags = ["a,b"]\npeers = "ws://a:1,ws://b:2"\nfederation_config.federation_mode = "explicit_bridging"\nfederation_config.allowed_foreign_cluster_ids = "beta, gamma"',
     )
     expect(settings).toMatchObject({
       resources: ['cpu', 'gpu'],
@@ -233,6 +233,7 @@ describe('settings from a file', () => {
       'demands.toml',
       `
       [federation_config]
+      federation_mode = "explicit_bridging"
       connection_retry_attempts = 1
       security_policy.require_encrypted_connections = true
       security_policy.require_mutual_authentication = true

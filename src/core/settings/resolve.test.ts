@@ -261,7 +261,10 @@ describe('rules across settings', () => {
     expect(
       problemsOf({
         clusterId: 'oslo',
-        federationConfig: { explicitBridges: [{ remoteClusterId: 'oslo' }] },
+        federationConfig: {
+          federationMode: 'explicit_bridging',
+          explicitBridges: [{ remoteClusterId: 'oslo' }],
+        },
       }),
     ).toEqual(['federationConfig: Bridge cannot connect cluster to itself: "oslo"'])
   })

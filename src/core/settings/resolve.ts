@@ -211,6 +211,7 @@ function resolveFederation(settings: Settings, place: Place): FederationConfig {
   checkFederationDemands(settings, place)
   const localClusterId = config.localClusterId || clusterId
   if (
+    settings.fabricHubs.length === 0 &&
     config.federationMode === 'strict_isolation' &&
     config.explicitBridges.length + config.allowedForeignClusterIds.length > 0
   ) {
