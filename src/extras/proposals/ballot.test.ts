@@ -9,7 +9,7 @@ describe('the number of votes that a proposal needs', () => {
     [1, 0.6, 1],
     [5, 1, 5],
   ])('with %d nodes and a threshold of %d is %d', (nodes, threshold, votes) =>
-    expect(requiredVotes(nodes, threshold, false)).toBe(votes),
+    expect(requiredVotes(nodes, { threshold })).toBe(votes),
   )
 
   it.each([
@@ -17,9 +17,16 @@ describe('the number of votes that a proposal needs', () => {
     [2, 2],
     [3, 2],
     [4, 3],
-  ])('with %d nodes and a majority rule is %d', (nodes, votes) =>
-    expect(requiredVotes(nodes, 0.1, true)).toBe(votes),
-  )
+  ])('with %d nodes is a majority of %d by default', (nodes, votes) => {
+    expect(requiredVotes(nodes, {})).toBe(votes)
+    expect(requiredVotes(nodes, { threshold: 0.1, majority: true })).toBe(votes)
+  })
+
+  it('meets both a majority and a higher threshold', () =>
+    expect(requiredVotes(5, { threshold: 1, majority: true })).toBe(5))
+
+  it('is that of Python nodes without a majority', () =>
+    expect(requiredVotes(3, { majority: false })).toBe(1))
 })
 
 describe('a proposal that needs two of three votes', () => {

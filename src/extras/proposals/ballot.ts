@@ -57,13 +57,24 @@ export function statusAfterVote(ballot: Ballot, voters: ReadonlySet<string>): Pr
   return votes + left < required ? 'rejected' : 'proposed'
 }
 
+interface VotingRule {
+  readonly threshold?: number | undefined
+  readonly majority?: boolean | undefined
+}
+
+/** The threshold of Python nodes. */
+const THRESHOLD = 0.6
+
 /**
- * Returns the number of votes needed to commit a proposal. It rounds down like Python nodes, so
- * with a threshold of 0.6, one vote out of three nodes is enough.
- * @param isMajority Whether to require more than half of the nodes instead, ignoring the threshold.
+ * Returns the number of votes needed to commit a proposal. A threshold is rounded down, as on
+ * Python nodes, so with 0.6, one vote out of three nodes is enough.
  */
-export function requiredVotes(nodes: number, threshold: number, isMajority: boolean): number {
-  return isMajority ? Math.floor(nodes / 2) + 1 : Math.max(1, Math.floor(nodes * threshold))
+export function requiredVotes(
+  nodes: number,
+  { threshold, majority = threshold === undefined }: VotingRule,
+): number {
+  const byShare = Math.floor(nodes * (threshold ?? (majority ? 0 : THRESHOLD)))
+  return Math.max(byShare, majority ? Math.floor(nodes / 2) + 1 : 1)
 }
 
 export function viewOf(ballot: Ballot): ProposalView {

@@ -54,11 +54,13 @@ export interface Proposal {
 
 export interface ProposeOptions {
   /**
-   * The fraction of nodes that must vote in favour. The resulting count is rounded down. Defaults
-   * to 0.6, as on Python nodes.
+   * The fraction of nodes that must vote in favour, in place of a majority. The resulting count is
+   * rounded down. With `majority: false`, it defaults to 0.6, as on Python nodes.
    */
   readonly threshold?: number | undefined
-  /** Requires more than half of the nodes to vote in favour, regardless of `threshold`. */
+  /**
+   * Requires more than half of the nodes to vote in favour. Defaults to true without `threshold`.
+   */
   readonly majority?: boolean | undefined
   /** How long voting stays open. Defaults to 30 seconds. */
   readonly timeoutSeconds?: number | undefined

@@ -44,6 +44,7 @@ import {
 } from './ballot.ts'
 import { type ConflictRule, settle } from './conflicts.ts'
 import type { ProposalWithoutVotes } from './doctor.ts'
+import { Electorate } from './electorate.ts'
 import { explainProposal } from './explain.ts'
 import {
   type NodeProposals,
@@ -54,7 +55,6 @@ import {
 } from './node-proposals.ts'
 import { proposalRows } from './page.ts'
 
-const THRESHOLD = 0.6
 const TIMEOUT_SECONDS = 30
 /**
  * The timeout is capped because a proposal is a question to running applications, not a lasting
@@ -100,6 +100,7 @@ export class RunningProposals implements System<NodeProposals> {
   /** Resolves the `ended` promise of each proposal that this node made. */
   readonly #endings = new Map<string, (view: ProposalView) => void>()
   readonly #agreed = new AgreedValues()
+  readonly #electorate: Electorate
 
   readonly #judges = new Set<Watched<ProposalJudge>>()
   readonly #rules = new Set<Watched<ConflictRule>>()
@@ -131,6 +132,7 @@ export class RunningProposals implements System<NodeProposals> {
   constructor({ env, settings }: SystemHost) {
     this.#env = env
     this.#clusterId = settings.clusterId
+    this.#electorate = new Electorate(env.clock, (id) => this.#hasResigned(id))
     this.#log = env.log.scope('fabric.consensus')
     this.#warnings = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
   }
@@ -139,6 +141,7 @@ export class RunningProposals implements System<NodeProposals> {
     this.#fabric = fabric
     this.#stopObserving = fabric.catalog.observe(({ delta }) => {
       for (const { node_id: id } of delta.nodes) this.#inform(id)
+      this.#electorate.note(this.#voters())
     })
     return {
       frames: {
@@ -161,6 +164,7 @@ export class RunningProposals implements System<NodeProposals> {
       linked: (nodeId, isUp) => {
         if (isUp) this.#inform(nodeId)
         else this.#informed.delete(nodeId)
+        this.#electorate.note(this.#voters())
       },
     }
   }
@@ -196,7 +200,7 @@ export class RunningProposals implements System<NodeProposals> {
   // --- Operations of this node's application ---
 
   #propose(key: string, value: unknown, options: ProposeOptions = {}): Proposal {
-    const { majority = false, threshold = THRESHOLD, timeoutSeconds = TIMEOUT_SECONDS } = options
+    const { threshold, timeoutSeconds = TIMEOUT_SECONDS } = options
     const { clock, random } = this.#env
     const { nodeId } = this.#joined()
     const text = encodeJson(value ?? null)
@@ -216,7 +220,7 @@ export class RunningProposals implements System<NodeProposals> {
         node_id: nodeId,
         timestamp: now,
       },
-      required_votes: requiredVotes(this.#voters().size, threshold, majority),
+      required_votes: requiredVotes(this.#electorate.size(this.#voters()), options),
       consensus_deadline: now + timeoutSeconds,
       u: random.ulid(),
       cluster_id: this.#clusterId,
@@ -460,6 +464,12 @@ export class RunningProposals implements System<NodeProposals> {
     return state === 'failed' || state === 'left'
   }
 
+  #hasResigned(id: string): boolean {
+    const { catalog, links, membership } = this.#joined()
+    if (membership.stateOf(id) === 'left' || links.isConnected(id)) return true
+    return catalog.nodes({ clusterId: this.#clusterId }).some(({ node_id }) => node_id === id)
+  }
+
   /**
    * Returns the nodes of this cluster that can vote: Python nodes, and nodes that have proposals
    * enabled.
@@ -574,7 +584,7 @@ export class RunningProposals implements System<NodeProposals> {
 function checkProposal(
   key: unknown,
   text: string,
-  threshold: number,
+  threshold: number | undefined,
   timeoutSeconds: number,
 ): void {
   if (typeof key !== 'string' || key === '' || key.length > KEY_CHARACTERS_MAX)
@@ -583,7 +593,7 @@ function checkProposal(
     throw new ProposalError(
       `the value for '${key}' has ${text.length} characters, and at most ${VALUE_CHARACTERS_MAX} can be proposed: propose a reference to it instead`,
     )
-  if (!(threshold > 0 && threshold <= 1))
+  if (threshold !== undefined && !(threshold > 0 && threshold <= 1))
     throw new ProposalError(
       `the threshold must be a share of the nodes, above 0 and at most 1, not ${threshold}`,
     )

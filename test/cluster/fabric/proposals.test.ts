@@ -2,7 +2,7 @@
  * Tests proposals and votes between nodes on real sockets, and with a peer that behaves like a
  * Python node.
  */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { NodeProposals, ProposalView } from '../../../src/index.ts'
 import { createTestFabric, waitUntil } from '../../../src/testing.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
@@ -66,8 +66,7 @@ describe('a proposal among three nodes', { shuffle: false }, () => {
     )
     const agreed: unknown[] = []
     stops.push(at(2).onAgreed('limits.*', (value, key) => agreed.push([key, value])))
-    const outcome = async (value: number) =>
-      (await at(0).propose('limits.max', value, { majority: true }).ended).status
+    const outcome = async (value: number) => (await at(0).propose('limits.max', value).ended).status
     expect([await outcome(10), await outcome(11)]).toEqual(['committed', 'rejected'])
     await waitUntil('the last node knows', () => agreed.length > 0)
     expect(agreed).toEqual([['limits.max', 10]])
@@ -77,10 +76,7 @@ describe('a proposal among three nodes', { shuffle: false }, () => {
   it('is merged with a concurrent proposal according to the policy for its key', async () => {
     for (const index of all())
       at(index).settle('visits', { policy: 'merge_values', type: 'counter_state' })
-    const [first, second] = [
-      at(0).propose('visits', 3, { majority: true }),
-      at(1).propose('visits', 4, { majority: true }),
-    ]
+    const [first, second] = [at(0).propose('visits', 3), at(1).propose('visits', 4)]
     await Promise.all([first, second].map(({ id }) => known(id)))
     for (const { id } of [first, second]) for (const index of [1, 2]) at(index).vote(id, true)
     await waitUntil('all have the sum', () =>
@@ -89,7 +85,7 @@ describe('a proposal among three nodes', { shuffle: false }, () => {
   })
 
   it('times out if it gets no votes, and can be explained by its key', async () => {
-    const { ended, id } = at(0).propose('colour', 'blue', { majority: true, timeoutSeconds: 0.3 })
+    const { ended, id } = at(0).propose('colour', 'blue', { timeoutSeconds: 0.3 })
     await known(id)
     at(2).vote(id, true)
     expect(await ended).toMatchObject({ status: 'timeout', votesFor: [url(2)] })
@@ -188,7 +184,6 @@ describe('a proposal in a cluster that is linked to another cluster', () => {
     await fabric.advance(20_000)
     const outcome = async (isFor: boolean) => {
       const { ended, id } = proposals(0).propose('colour', 'blue', {
-        majority: true,
         timeoutSeconds: 60,
       })
       await fabric.advance(2_000)
@@ -199,5 +194,43 @@ describe('a proposal in a cluster that is linked to another cluster', () => {
     }
     expect(await outcome(true)).toBe('committed')
     expect(await outcome(false)).toBe('rejected')
+  })
+})
+
+describe('a proposal with default options', () => {
+  async function threeNodes() {
+    const settings = { enableProposals: true }
+    const fabric = await createTestFabric({ nodes: 3, seed: 1, settings })
+    onTestFinished(() => fabric.close())
+    await fabric.advance(5_000)
+    const proposals = (index: number) => fabric.node(index).proposals as NodeProposals
+    for (const index of [0, 1, 2]) proposals(index).judge('quota', () => index === 0)
+    const outcome = async () => {
+      const { ended } = proposals(0).propose('quota', 900)
+      await fabric.advance(31_000)
+      return (await ended).status
+    }
+    return { fabric, outcome }
+  }
+
+  it('is rejected if one of three nodes is for it', async () => {
+    expect(await (await threeNodes()).outcome()).toBe('rejected')
+  })
+
+  it('is not committed by a node that is cut off from the others', async () => {
+    const { fabric, outcome } = await threeNodes()
+    for (const other of [1, 2]) {
+      fabric.cut(0, other)
+      fabric.cut(other, 0)
+    }
+    await fabric.advance(900_000)
+    expect(await outcome()).not.toBe('committed')
+  })
+
+  it('needs no vote of the nodes that have left', async () => {
+    const { fabric, outcome } = await threeNodes()
+    for (const other of [1, 2]) await fabric.settle(fabric.node(other).stop())
+    await fabric.advance(900_000)
+    expect(await outcome()).toBe('committed')
   })
 })

@@ -1,0 +1,37 @@
+/**
+ * Counts the nodes of which a proposal needs a share. A node that has become unreachable still
+ * counts, because each side of a network partition would otherwise have a majority of its own.
+ */
+import type { Clock } from '../../core/base/index.ts'
+
+/** Crashed nodes that return under other addresses must not rule out a majority for ever. */
+const REMEMBERED_MS = 86_400_000
+
+export class Electorate {
+  readonly #clock: Clock
+  readonly #hasResigned: (nodeId: string) => boolean
+  #present: ReadonlySet<string> = new Set()
+  /** When each former voter was first missed, in monotonic milliseconds. */
+  readonly #missedMs = new Map<string, number>()
+
+  /** @param hasResigned Whether a node that is no voter has left, or is reachable. */
+  constructor(clock: Clock, hasResigned: (nodeId: string) => boolean) {
+    this.#clock = clock
+    this.#hasResigned = hasResigned
+  }
+
+  /** Call it whenever the nodes that can vote may have changed. */
+  note(voters: ReadonlySet<string>): void {
+    const nowMs = this.#clock.monotonic()
+    for (const id of this.#present.difference(voters)) this.#missedMs.set(id, nowMs)
+    this.#present = voters
+    for (const [id, missedMs] of this.#missedMs)
+      if (voters.has(id) || this.#hasResigned(id) || nowMs - missedMs > REMEMBERED_MS)
+        this.#missedMs.delete(id)
+  }
+
+  size(voters: ReadonlySet<string>): number {
+    this.note(voters)
+    return voters.size + this.#missedMs.size
+  }
+}
