@@ -10,6 +10,7 @@ import { type Env, type LogScope, NODE_STOPPED_TEXT, printable } from '../../cor
 import { logOncePer, type OncePer } from '../../core/telemetry/index.ts'
 import {
   encodeJson,
+  isLossy,
   type Message,
   NODE_STOPPING,
   RawJson,
@@ -191,7 +192,7 @@ export class UserErrors {
 /** Numbers that JavaScript would write differently, such as large integers, keep their text. */
 function parsedExactly(text: string): Fields {
   return JSON.parse(text, (_key, value: unknown, { source = '' }: { source?: string } = {}) =>
-    typeof value === 'number' && String(value) !== source ? new RawJson(source) : value,
+    typeof value === 'number' && isLossy(source) ? new RawJson(source) : value,
   )
 }
 

@@ -3,10 +3,12 @@ import { defineContract, type Node, type QueuedMessage } from '../../../src/inde
 
 export interface Sample {
   to: string
+  /** It is beyond 2^53, and must not arrive as a `bigint`. */
+  joules: number
   items: { count: number }[]
 }
 
-export const sample = (): Sample => ({ to: 'ada', items: [{ count: 1 }] })
+export const sample = (): Sample => ({ to: 'ada', joules: 2.5e18, items: [{ count: 1 }] })
 
 export function spoil(value: unknown): void {
   const { items } = Object.assign(value as Sample, { to: 'eve' })

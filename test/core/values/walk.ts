@@ -1,5 +1,5 @@
 /** Finds the methods of the real objects, and runs the case of each one. */
-import { isDeepStrictEqual } from 'node:util'
+import { inspect, isDeepStrictEqual } from 'node:util'
 import { expect, it } from 'vitest'
 import type { Call, Node, QueuedMessage, RunContext } from '../../../src/index.ts'
 import { type Api, CASES } from './cases.ts'
@@ -127,7 +127,7 @@ export function walkMethods(subject: () => Subject, lacks: RegExp = /^$/): void 
         spoil(one)
         return { arrived, other, later: await read() }
       }).catch(String)
-      if (!isDeepStrictEqual(seen, right)) wrong.push(`${title}: ${JSON.stringify(seen)}`)
+      if (!isDeepStrictEqual(seen, right)) wrong.push(`${title}: ${inspect(seen, { depth: 4 })}`)
     }
     expect(wrong).toEqual([])
   })

@@ -2,7 +2,7 @@
  * The service behind `node.coordination`, for applications that run the node in their own process.
  */
 import type { CoordinationService, Env } from '../../../core/base/index.ts'
-import { encodeJson } from '../../../core/wire/index.ts'
+import { encodeJson, parseJson } from '../../../core/wire/index.ts'
 import type { KeyCondition, KeyWrite } from '../key-values/key-value-table.ts'
 import type { Ask } from '../requests/leader-client.ts'
 import { listPage } from './list-page.ts'
@@ -37,14 +37,14 @@ export function coordinationService(
     }),
     async get(key) {
       const found = await ask({ ask: 'get', key }, TIMEOUT_MS)
-      return found === null ? undefined : { ...found, value: JSON.parse(found.value) }
+      return found === null ? undefined : { ...found, value: parseJson(found.value) }
     },
     async list(prefix, after) {
       const { next, revision, values } = await listPage(ask, { prefix, after }, () => TIMEOUT_MS)
       return {
         next,
         revision,
-        values: values.map((found) => ({ ...found, value: JSON.parse(found.value) })),
+        values: values.map((found) => ({ ...found, value: parseJson(found.value) })),
       }
     },
     write: (key, value, revision) =>
@@ -70,7 +70,7 @@ export function coordinationService(
         revision,
         changes: changes.map((change) => ({
           ...change,
-          value: change.value === null ? null : JSON.parse(change.value),
+          value: change.value === null ? null : parseJson(change.value),
         })),
       }
     },

@@ -77,7 +77,7 @@ export function afterRoundTrip(value: unknown): unknown {
   return fromTagged(parseJson(encodeJson(toTagged(value))))
 }
 
-/** `parseJson` reads an integer beyond 2^53 as a bigint, and JSON has no NaN, infinity or -0. */
+/** JSON has no NaN, infinity or -0, and other encoders write a large number as an integer. */
 function isExactInJson(value: number): boolean {
   return Math.abs(value) <= Number.MAX_SAFE_INTEGER && !Object.is(value, -0)
 }

@@ -55,6 +55,8 @@ const lexeme = fc.oneof(
     '1e+5',
     '18446744073709551615',
     '9007199254740993',
+    '2500000000000000000',
+    '2.5e+18',
     '1.5',
     '-12',
     '0.1',
@@ -101,7 +103,17 @@ describe('encodeJson', () => {
     await fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         expect(JSON.parse(encodeJson(value))).toEqual(JSON.parse(JSON.stringify(value)))
-        expect(encodeJson(value)).toBe(JSON.stringify(value))
+        if (!isLossy(JSON.stringify(value))) expect(encodeJson(value)).toBe(JSON.stringify(value))
+      }),
+    )
+  })
+
+  it('writes a number beyond 2^53 so that it is read as that number', () => {
+    const large = fc.double({ min: 2 ** 53, max: 1e22, noNaN: true })
+    fc.assert(
+      fc.property(large, (number) => {
+        for (const value of [number, -number, { list: [number] }, [number, 2n ** 60n]])
+          expect(parseJson(encodeJson(value))).toEqual(value)
       }),
     )
   })
@@ -110,6 +122,7 @@ describe('encodeJson', () => {
     const character = fc.oneof(awkward, fc.nat(0xff).map(String.fromCharCode))
     await fc.assert(
       fc.property(character, fc.nat(9_000), fc.jsonValue({ maxDepth: 1 }), (odd, at, other) => {
+        fc.pre(!isLossy(JSON.stringify(other)))
         const text = `${'x'.repeat(at)}${odd}`.padEnd(9_000, 'y')
         for (const value of [text, [text, undefined, other], { text, other, left: undefined }])
           expect(encodeJson(value)).toBe(JSON.stringify(value))
@@ -205,7 +218,7 @@ describe('isLossy', () => {
   it('reports a text as lossless only if a round trip reproduces it', async () => {
     await fc.assert(
       fc.property(jsonText, (text) => {
-        if (!isLossy(text)) expect(JSON.stringify(JSON.parse(text))).toBe(compacted(text))
+        if (!isLossy(text)) expect(encodeJson(JSON.parse(text))).toBe(compacted(text))
       }),
       { numRuns: sampled(2000) },
     )

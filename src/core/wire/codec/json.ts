@@ -129,10 +129,17 @@ export function isPrintedAsFloat(value: number): boolean {
   return magnitude < 1e16 && magnitude >= 1e-5 && !Number.isInteger(value)
 }
 
+/** Whether JavaScript prints the number as plain digits that stand for an integer beyond 2^53. */
+export function isLargeNumber(value: number): boolean {
+  const magnitude = Math.abs(value)
+  return magnitude > Number.MAX_SAFE_INTEGER && magnitude < 1e21
+}
+
 /**
  * Encodes a result or payload as JSON text. Sets become arrays, maps become objects, dates become
- * ISO strings, and a `bigint` of up to 64 bits becomes an integer. NaN, infinities and a top-level
- * `undefined` become `null`, and lone surrogates become U+FFFD.
+ * ISO strings, and a `bigint` of up to 64 bits becomes an integer. A number beyond 2^53 becomes a
+ * float, because {@link parseJson} would read its plain digits as a `bigint`. NaN, infinities and a
+ * top-level `undefined` become `null`, and lone surrogates become U+FFFD.
  * @throws {EncodingError} For functions, symbols, cycles, integers wider than 64 bits, and nesting
  *   deeper than {@link JSON_DEPTH_MAX}.
  */
@@ -141,7 +148,7 @@ export function encodeJson(value: unknown): string {
     case 'string':
       return encodeString(value)
     case 'number':
-      return Number.isFinite(value) ? String(value) : 'null'
+      return Math.abs(value) <= Number.MAX_SAFE_INTEGER ? String(value) : floatText(value)
     case 'boolean':
       return value ? 'true' : 'false'
     case 'undefined':
@@ -267,6 +274,7 @@ function isPlainMember(member: unknown, depth: number): boolean {
       textSurplus += member.length
       return true
     case 'number':
+      return !isLargeNumber(member)
     case 'boolean':
     case 'undefined':
       return true
@@ -491,7 +499,7 @@ export function mayBeLossy(value: unknown, depth = 0): boolean {
 }
 
 /**
- * Returns true unless `JSON.stringify(JSON.parse(text))` certainly has the same meaning as `text`,
+ * Returns true unless `encodeJson(JSON.parse(text))` certainly has the same meaning as `text`,
  * which must be valid JSON. A first check takes well under a microsecond on a typical frame, and
  * only text that fails it gets the exact scan.
  */
@@ -509,7 +517,8 @@ function hasLossyLexeme(text: string): boolean {
     } else if (c === MINUS || (c >= ZERO && c <= NINE)) {
       NUMBER.lastIndex = i
       const lexeme = NUMBER.exec(text)?.[0] ?? ''
-      if (String(Number(lexeme)) !== lexeme) return true
+      const number = Number(lexeme)
+      if (String(number) !== lexeme || isLargeNumber(number)) return true
       i += lexeme.length - 1
     }
   }

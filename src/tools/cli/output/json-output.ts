@@ -5,6 +5,7 @@
  */
 import { printableJson } from '../../../core/base/index.ts'
 import { JsonTextError, parseJsonText } from '../../../core/files/index.ts'
+import { floatText, isLargeNumber, isLossy } from '../../../core/wire/index.ts'
 import { UsageError } from './outcome.ts'
 
 /** Indents JSON text by two spaces per level. The text must be valid JSON. */
@@ -49,7 +50,7 @@ function stringEnd(text: string, start: number): number {
  */
 export function exactJson(text: string): unknown {
   return JSON.parse(text, (_key, member: unknown, context?: { readonly source?: string }) =>
-    typeof member === 'number' && context?.source !== undefined && `${member}` !== context.source
+    typeof member === 'number' && context?.source !== undefined && isLossy(context.source)
       ? rawJson(context.source)
       : member,
   )
@@ -67,9 +68,14 @@ export function isExactNumber(value: unknown): boolean {
 export function jsonLine(value: unknown): string {
   return printableJson(
     JSON.stringify(value, (_key, member: unknown) =>
-      typeof member === 'bigint' ? rawJson(String(member)) : member,
+      typeof member === 'bigint' ? rawJson(String(member)) : exactNumber(member),
     ),
   )
+}
+
+/** Plain digits would be read back as a `bigint`. */
+function exactNumber(member: unknown): unknown {
+  return typeof member === 'number' && isLargeNumber(member) ? rawJson(floatText(member)) : member
 }
 
 /** TypeScript's standard library does not declare these functions yet. */
