@@ -12,7 +12,7 @@ import type { WorkflowCode } from './workflow-code.ts'
 export type { FindingGroup }
 
 export interface DeployCheck {
-  /** It is false if a group is more than a warning. */
+  /** It is false if a group is more than a warning, or if a workflow with open runs is lacking. */
   readonly isSafe: boolean
   readonly workflows: readonly CheckedWorkflow[]
   readonly groups: readonly FindingGroup[]
@@ -62,7 +62,7 @@ export async function checkDeploy(
   for (const name of deployed.filter((one) => !code.names.includes(one)))
     if ((await listRuns(source, name, { open: true, limit: 1 })).jobs.length > 0)
       undefinedWorkflows.push(name)
-  const isSafe = groups.every(({ isWarning }) => isWarning)
+  const isSafe = undefinedWorkflows.length === 0 && groups.every(({ isWarning }) => isWarning)
   return { isSafe, workflows, groups, undefinedWorkflows }
 }
 

@@ -77,7 +77,7 @@ export function checkCommand(file: string, flags: CheckFlags): Promise<never> {
       const queues = flags.workflow === undefined ? await queueNames() : []
       const deployed = queues.flatMap((queue) => workflowOfQueue(queue) ?? [])
       const check = await checkDeploy(source, code, { workflows, deployed, finished })
-      if (!check.workflows.some(({ isDeployed }) => isDeployed))
+      if (check.isSafe && !check.workflows.some(({ isDeployed }) => isDeployed))
         throw new CommandFailure([
           `No worker has defined any of the workflows [${workflows.join(', ')}] there, so nothing was checked.`,
           'Check that this is the right database or node. The first deploy of a workflow needs no check.',

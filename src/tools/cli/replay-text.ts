@@ -48,7 +48,7 @@ export function checkText(
   })
   for (const name of undefinedWorkflows)
     lines.push(
-      `Warning: workflow ${name} has open runs, and this code does not define it. They would wait for ever, unless another application does.`,
+      `The workflow ${name} has open runs, and this code does not define it, so they would wait for ever. If another application defines it, select the workflows of this one with --workflow.`,
     )
   const verdict = isSafe ? 'The code fits these runs.' : 'Do not deploy this code.'
   return textOf([...lines, ...groups.flatMap((group) => groupLines(group, file)), '', verdict])

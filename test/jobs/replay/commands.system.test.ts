@@ -99,12 +99,14 @@ describe.runIf(isPostgresNeeded)('with the read-only role of the guide', () => {
     expect(groups).toMatchObject([{ kind: 'repeats', step: 'hold', openRuns: 2 }])
   })
 
-  it('the check warns of open runs whose workflow the code has lost', async () => {
+  it('the check fails for open runs whose workflow the code has lost', async () => {
     const worker = database.node.workflow('refund', (run) => run.waitFor('approval'))
     const run = await database.node.workflows.start('refund', null)
-    onTestFinished(() => run.cancel().then(() => worker.stop()))
+    onTestFinished(() => run.cancel('over', { force: true }).then(() => worker.stop()))
     const { code, stdout } = await mpreg(['check', writeWorker('same.mjs')], env)
-    expect([code, stdout]).toEqual([0, expect.stringContaining('workflow refund has open runs')])
+    expect([code, stdout]).toEqual([1, expect.stringContaining('workflow refund has open runs')])
+    const selected = await mpreg(['check', writeWorker('same.mjs'), '--workflow', 'order'], env)
+    expect(selected.code).toBe(0)
   })
 
   it('the check reads encrypted runs with the keys of the code, and fails without them', async () => {
