@@ -14,9 +14,10 @@ import { BlockedRuns } from './diagnosis/blocked-runs.ts'
 import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
 import { encryptionFactsOf } from './diagnosis/encryption-doctor.ts'
 import { faultsOf, type QueueFault } from './diagnosis/faults.ts'
-import { queueLevels } from './diagnosis/open-levels.ts'
+import { queueLevels, type RunWatchers } from './diagnosis/open-levels.ts'
 import { StoredAbsences } from './diagnosis/stored-absences.ts'
 import { StuckLines } from './diagnosis/stuck-lines.ts'
+import { WaitingSiblings } from './diagnosis/waiting-siblings.ts'
 import { createCatalog, isShared } from './engine-choice.ts'
 import type { Erasures } from './erasure/erasures.ts'
 import type { EventDispatcher } from './events/event-dispatcher.ts'
@@ -69,8 +70,7 @@ export class ServedQueues implements QueueApi {
   readonly #jobs: NodeJobs
   readonly #limits: NodeLimits
   readonly #dispatcher: EventDispatcher
-  readonly #blockedRuns: BlockedRuns
-  readonly #stuckLines: StuckLines
+  readonly #runWatchers: RunWatchers
   /** Set by `join`. */
   #joined: JoinedQueues | undefined
   /** Set by `join`, unless the queues are in PostgreSQL. */
@@ -94,8 +94,6 @@ export class ServedQueues implements QueueApi {
     const claims = isShared(settings) ? undefined : new MergeClaims(env, () => this.storage())
     this.#host = host
     this.claims = claims
-    this.#blockedRuns = new BlockedRuns(env.clock)
-    this.#stuckLines = new StuckLines(host)
     this.meter =
       events &&
       work &&
@@ -140,6 +138,11 @@ export class ServedQueues implements QueueApi {
     this.erasures = erasures
     this.declaration = declaration
     this.#jobs = service.jobs
+    this.#runWatchers = {
+      blocked: new BlockedRuns(env.clock),
+      lines: new StuckLines(host),
+      siblings: new WaitingSiblings(env.clock, this.#jobs),
+    }
     this.#limits = limits
     this.#dispatcher = dispatcher
   }
@@ -221,12 +224,7 @@ export class ServedQueues implements QueueApi {
       ? undefined
       : (storage() as PostgresQueueStorage).shared.openWork.claims
     this.#levels =
-      work &&
-      new PolledLevels(
-        env,
-        work,
-        queueLevels(this.registry, claims, this.#blockedRuns, this.#stuckLines),
-      )
+      work && new PolledLevels(env, work, queueLevels(this.registry, claims, this.#runWatchers))
     const stored = { queues: this.registry, limits: this.#limits }
     this.#stopWaits = work?.waits.add(new StoredWaits({ ...stored, isShared: !this.local }))
     this.#watch = new ConsumerWatch({
@@ -247,7 +245,7 @@ export class ServedQueues implements QueueApi {
   async startPassive({ shared }: PostgresQueueStorage): Promise<void> {
     const { env, work } = this.#host
     const absences = new StoredAbsences()
-    const open = queueLevels(this.registry, undefined, this.#blockedRuns, this.#stuckLines)
+    const open = queueLevels(this.registry, undefined, this.#runWatchers)
     const levels = async () => {
       const looks = [absences.look(this.list(), shared), this.#limits.look()]
       return (await Promise.all([open.levels(), ...looks]))[0]
@@ -288,8 +286,9 @@ export class ServedQueues implements QueueApi {
       ...(this.claims && { set_aside_queues: this.merging?.aside.list() ?? [] }),
       returned_queues: returnedQueues(queues, this.claims),
       ...this.#limits.facts,
-      ...this.#blockedRuns.facts(),
-      ...this.#stuckLines.facts(),
+      ...this.#runWatchers.blocked.facts(),
+      ...this.#runWatchers.lines.facts(),
+      ...this.#runWatchers.siblings.facts(),
       // A key that a passive node lacks holds up no work.
       ...(this.#absences === undefined && encryptionFactsOf(queues)),
       ...this.#dispatcher.watch.facts(),

@@ -76,8 +76,8 @@ export interface QueueConfig {
    */
   readonly max_open_per_key?: number | null | undefined
   /**
-   * If true, a child keeps the slot that it has borrowed until it ends, even while it waits for a
-   * signal. Siblings in one slot then never overlap, and must not wait for each other.
+   * Unless it is false, a child keeps the slot that it has borrowed until it ends, even while it
+   * waits for a signal. Siblings in one slot then never overlap, and must not wait for each other.
    */
   readonly strict_turns?: boolean | undefined
   /** Like `max_deliveries_per_second`, but for each `fair_key`. */

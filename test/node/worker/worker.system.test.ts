@@ -7,7 +7,12 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { RestoredDatabase } from '../../../src/node/storage/postgres/restored-database.ts'
 import { connect, type DatabaseWorkerOptions, type WorkOptions } from '../../../src/postgres.ts'
 import { newName, poolOf, startNode } from '../../jobs/database-client/database.ts'
-import { ACCOUNT, payments, STRICT, waitForVeto } from '../../jobs/workflows/slots/payments.ts'
+import {
+  ACCOUNT,
+  ONE_AT_A_TIME,
+  payments,
+  waitForVeto,
+} from '../../jobs/workflows/slots/payments.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 import {
   createPostgresServer,
@@ -77,7 +82,7 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
 
   it('lets siblings take strict turns', async () => {
     const worker = await newWorker()
-    worker.workflow('account', payments(waitForVeto(300)), { queue: STRICT })
+    worker.workflow('account', payments(waitForVeto(300)), { queue: ONE_AT_A_TIME })
     const run = await worker.workflows.start('account', [10, 20], ACCOUNT)
     await workUntilDone(worker, AMPLE)
     expect(await run.result()).toBe(70)

@@ -205,6 +205,19 @@ describe('the doctor on queues', () => {
     expect([...new Set(lines)].filter((line) => line.includes('mailer'))).toHaveLength(1)
   })
 
+  it.each([
+    { is_chosen: false, finds: ['warning sibling_waits_for_signal account'] },
+    { is_chosen: true, finds: ['info sibling_waits_for_signal account'] },
+  ])('judges a sibling that waits in its slot', ({ finds, is_chosen }) => {
+    const sibling = { workflow: 'account', run: 'a', reason: "signal 'go'", since: 0, is_chosen }
+    const found = queueDoctor.examine(
+      examination([{ node_id: 'a', cluster_id: 'c', wall_clock: 90, waiting_siblings: [sibling] }]),
+    )
+    expect(found.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`)).toEqual(
+      finds,
+    )
+  })
+
   it.each([{ finds: ['warning slot_held publish'] }])('judges a line for a slot', ({ finds }) => {
     const holder = {
       holder: 'site-1',

@@ -2,8 +2,8 @@
  * The doctor's rules for queues: problems within a queue (doctor-rules.ts), names that several
  * queues share (division-doctor.ts), queues whose nodes are down (absence-doctor.ts), paused limits
  * of steps (limit-doctor.ts), runs that wait for a deploy (blocked-runs.ts) or for a slot that
- * stays taken (stuck-lines.ts), hooks that keep failing (failing-hooks.ts), missing keys
- * (encryption-doctor.ts), and events that go nowhere or in a circle (event-doctor.ts).
+ * stays taken (stuck-lines.ts, waiting-siblings.ts), hooks that keep failing (failing-hooks.ts),
+ * missing keys (encryption-doctor.ts), and events that go nowhere or in a circle (event-doctor.ts).
  */
 
 import { doctorOf, factsOf } from '../../../core/telemetry/index.ts'
@@ -17,6 +17,7 @@ import { type EventFacts, eventFacts, eventRules } from './event-doctor.ts'
 import { type FailingHookFacts, failingHookFacts, hookFailing } from './failing-hooks.ts'
 import { type LimitFacts, limitFacts, limitPaused, limitStalled } from './limit-doctor.ts'
 import { type StuckLineFacts, slotHeld, stuckLineFacts } from './stuck-lines.ts'
+import { siblingWaits, type WaitingSiblingFacts, waitingSiblingFacts } from './waiting-siblings.ts'
 
 export interface QueueNodeFacts
   extends AbsenceFacts,
@@ -27,7 +28,8 @@ export interface QueueNodeFacts
     FailingHookFacts,
     LimitFacts,
     QueueListFacts,
-    StuckLineFacts {}
+    StuckLineFacts,
+    WaitingSiblingFacts {}
 
 const { listOf, optional, record } = factsOf
 
@@ -41,6 +43,7 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
     ...failingHookFacts,
     ...limitFacts,
     ...stuckLineFacts,
+    ...waitingSiblingFacts,
     queues: optional(listOf(queueFactsCheck)),
   }),
   [
@@ -49,6 +52,7 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
     limitStalled,
     ...blockedRunRules,
     slotHeld,
+    siblingWaits,
     hookFailing,
     ...encryptionRules,
     ...eventRules,

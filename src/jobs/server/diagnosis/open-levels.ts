@@ -5,20 +5,27 @@ import { openWaits } from '../front/counts/open-work.ts'
 import type { Queue } from '../front/queue.ts'
 import type { BlockedRuns } from './blocked-runs.ts'
 import type { StuckLines } from './stuck-lines.ts'
+import type { WaitingSiblings } from './waiting-siblings.ts'
+
+/** These collect the doctor's facts about runs from each look at open work. */
+export interface RunWatchers {
+  readonly blocked: BlockedRuns
+  readonly lines: StuckLines
+  readonly siblings: WaitingSiblings
+}
 
 /** A queue whose storage fails has no row, which means that its level is unknown. */
 export function queueLevels(
   queues: { list(): readonly Queue[] },
   claims: LevelSource['claims'],
-  blocked: BlockedRuns,
-  lines: StuckLines,
+  watchers: RunWatchers,
 ): LevelSource {
   return {
     claims,
     isEmpty: () => queues.list().length === 0,
     async levels() {
       const found = await Promise.allSettled(
-        queues.list().map((queue) => levelsOf(queue, blocked, lines)),
+        queues.list().map((queue) => levelsOf(queue, watchers)),
       )
       return found.flatMap((one) => (one.status === 'fulfilled' ? one.value : []))
     },
@@ -27,8 +34,7 @@ export function queueLevels(
 
 async function levelsOf(
   queue: Queue,
-  blocked: BlockedRuns,
-  lines: StuckLines,
+  { blocked, lines, siblings }: RunWatchers,
 ): Promise<LevelReading[]> {
   const workflow = workflowOfQueue(queue.name)
   const subject = { kind: workflow ? 'run' : 'message', name: workflow || queue.name } as const
@@ -36,6 +42,7 @@ async function levelsOf(
   if (workflow !== undefined) {
     blocked.note(workflow, waits)
     await lines.look(workflow, queue).catch(() => {})
+    await siblings.look(workflow, queue, waits).catch(() => {})
   }
   if (waits.length === 0) return [{ ...subject, labels: { operation: OPEN_WORK }, level: 0 }]
   return waits.map(({ count, key, oldestMs, reason }) => ({

@@ -10,8 +10,9 @@
  * Every queue in which a run of the knot is held finds it. They choose the same victim, and only
  * the queue of that victim acts.
  *
- * A wait for a signal is no edge, because the sender is unknown. It may be a held sibling, so each
- * sweep also makes a borrower yield its slot if one of its children has such a wait.
+ * A wait for a signal is no edge, because the sender is unknown. It may be a held sibling, so
+ * without strict turns, each sweep also makes a borrower yield its slot if one of its children has
+ * such a wait.
  */
 import type { Cancel, Env } from '../../../core/base/index.ts'
 import { errorLine, workflowOfQueue } from '../../../core/wire/index.ts'
@@ -107,7 +108,7 @@ export class DeadlockFinder {
   async #checkNext(startedMs: number): Promise<readonly string[] | undefined> {
     const { slots } = this.#queue.jobs
     const suspects = await slots.nextSuspects().catch((): string[] => [])
-    const mayYield = suspects !== undefined && !this.#queue.config.strict_turns
+    const mayYield = suspects !== undefined && this.#queue.config.strict_turns === false
     const borrowers = new Set(mayYield ? await slots.idleBorrowers().catch(() => []) : [])
     const due = this.#due([...borrowers.union(new Set(suspects))], startedMs)
     const check = async (id: string) => {
@@ -130,11 +131,10 @@ export class DeadlockFinder {
     })
   }
 
-  /** Never rejects. Whether a run without children yields is for its worker to say. */
+  /** Never rejects. This also reaches a run that began its own wait under strict turns. */
   async #yieldForSignal(id: string): Promise<void> {
     const { jobs, name } = this.#queue
     try {
-      if (!(await openSteps(jobs, id)).some((step) => step.job !== undefined)) return
       if (!(await waitsForSignal(this.#source, { queue_name: name, job_id: id }))) return
       await jobs.slots.yieldSlot(id)
       this.#checked.delete(id)

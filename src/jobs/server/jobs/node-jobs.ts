@@ -195,9 +195,7 @@ export class NodeJobs {
   #add(queue: Queue): void {
     this.#dependencies.add(queue)
     if (this.#slotKeepers.has(queue)) return
-    const deadlocks = new DeadlockFinder(this.#env, queue, {
-      waitsOf: (job) => this.#waitsAnywhere(job),
-    })
+    const deadlocks = new DeadlockFinder(this.#env, queue, this)
     this.#deadlockFinders.set(queue, deadlocks)
     this.#slotKeepers.set(queue, new SlotKeeper(this.#env, queue, this.#access, deadlocks))
     this.#deadlineWatches.set(queue, cancelOverdueRuns(this.#env, queue))
@@ -458,7 +456,8 @@ export class NodeJobs {
     )
   }
 
-  async #waitsAnywhere(job: JobReference): Promise<JobWaits> {
+  /** Asks the queue of a job, wherever that is. */
+  async waitsOf(job: JobReference): Promise<JobWaits> {
     const call = this.#ownCall('queue_job_obstacles')
     const answer = await this.obstacles({ ...job, local_only: false }, call)
     return (answer instanceof RawJson ? answer.parse() : answer) as JobWaits

@@ -207,7 +207,7 @@ export function* smallerCases(given: Case): Generator<Case> {
 
 export function printCase({ faults, features, limit, programs, seed }: Case): string {
   const lines = programs.flatMap(({ events, number, part, startMs, ...others }) => {
-    const options = { queue: limit && { maxOpenPerKey: limit } }
+    const options = { queue: limit && { maxOpenPerKey: limit, strictTurns: false } }
     return [
       `// run-${number} starts after ${startMs} ms: ${JSON.stringify(others)}`,
       `node.workflow('generated', ${printProgram(part)}, ${JSON.stringify(options)})`,

@@ -89,7 +89,7 @@ export function startWorker(
     concurrency: 100,
     queue: {
       defaultVisibilityTimeoutSeconds: VISIBILITY_SECONDS,
-      ...(limit && { maxOpenPerKey: limit }),
+      ...(limit && { maxOpenPerKey: limit, strictTurns: false }),
     },
     onError() {},
   })

@@ -2,7 +2,7 @@
 import type { RunContext } from '../../../../src/index.ts'
 
 export const ACCOUNT = { fairKey: 'north' }
-export const STRICT = { maxOpenPerKey: 1, strictTurns: true }
+export const ONE_AT_A_TIME = { maxOpenPerKey: 1 }
 
 /**
  * Returns the function of the workflow `account`. Its input is a list of amounts. For each, a child

@@ -1,4 +1,7 @@
-/** Tests how siblings take turns in their parent's slot, for every kind of queue storage. */
+/**
+ * Tests how siblings share their parent's slot without strict turns, for every kind of queue
+ * storage.
+ */
 import { expect, it, vi } from 'vitest'
 import { createSeededRandom } from '../../../../src/core/base/index.ts'
 import type { RunContext } from '../../../../src/index.ts'
@@ -26,7 +29,7 @@ async function family(children: Roles, others: Roles = {}) {
       ends.map((end) => ('value' in end ? end.value : 'lost')),
     )
   }
-  await define(work, { queue: { maxOpenPerKey: 1 } }, name)
+  await define(work, { queue: { maxOpenPerKey: 1, strictTurns: false } }, name)
   const parent = await sender.workflows.start(name, 'parent', NORTH)
   return { name, parent, child: (id: string) => sender.workflows.get(name, id) }
 }
@@ -244,7 +247,7 @@ export function siblingPromises(): void {
         }
         return id
       }
-      await define(relay, { queue: { maxOpenPerKey: limit } }, name)
+      await define(relay, { queue: { maxOpenPerKey: limit, strictTurns: false } }, name)
       expect(await (await sender.workflows.start(name, null, NORTH)).result()).toEqual(ids)
       expect(holders).toEqual(route)
       expect(most).toBeLessThanOrEqual(limit)

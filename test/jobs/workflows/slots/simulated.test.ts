@@ -75,7 +75,8 @@ describe('slots of open runs', () => {
         run.waitFor('go').then(() => run.step('note', note)),
       ])
     }
-    const serve = () => fabric.node(0).workflow('tree', work, { queue: { maxOpenPerKey: 1 } })
+    const serve = () =>
+      fabric.node(0).workflow('tree', work, { queue: { maxOpenPerKey: 1, strictTurns: false } })
     await fabric.settle(serve().ready)
     await fabric.settle(fabric.node(0).workflows.start('tree', null, { ...NORTH, id: 'root' }))
     await fabric.advance(5_000)

@@ -36,7 +36,7 @@ export function storedWaitOf(
     names: kept,
     sinceMs: Math.round(since * 1000),
     signals: signals.map(waitName),
-    ...(yields_slot === true && !config?.strict_turns && { yieldsSlot: true }),
+    ...(yields_slot === true && config?.strict_turns === false && { yieldsSlot: true }),
   }
 }
 

@@ -28,7 +28,7 @@
  *      does not hold that run up. Meanwhile, its ancestors lend only if they have stepped aside.
  *    - A woken run *returns* as soon as every user of the slot is its ancestor or its descendant,
  *      and before the slot is lent again. It keeps its place in the order of the slot.
- *    - In a queue with `strict_turns`, the store is never asked to let a run yield, so none rests.
+ *    - The store is asked to let a run yield only if `strict_turns` is false. Otherwise none rests.
  *
  * No counter is stored. A slot is recorded on an open job, so it is free however that job ends.
  */
