@@ -3,8 +3,9 @@
  * the process. Where there is no async context, as in browsers, they end nothing anyway.
  */
 import type { Cancel, LogScope } from './env.ts'
-import { replacePromiseMethods } from './patches/bun-promises.ts'
+import { replaceThen } from './patches/bun-promises.ts'
 import { applyPatch, type Patch, sharedPatch } from './patches/patch.ts'
+import { replaceRaces } from './patches/promise-races.ts'
 import {
   type EmittingProcess,
   filterRejections,
@@ -17,6 +18,8 @@ import {
  */
 export interface WorkLink {
   readonly owner: object | undefined
+  /** Whether the work must be able to tell the losers of its races. See promise-races.ts. */
+  readonly followsRaces?: boolean
   /** Returns true to hide the rejection from the application and the runtime. */
   unhandled?(promise: Promise<unknown>, reason: unknown): boolean
   /** A promise that was hidden has now got a handler. */
@@ -63,10 +66,12 @@ function intercept(patch: Patch, log: LogScope): void {
   if (process === undefined || hooks === undefined) return
   const hidden = new WeakMap<object, WorkLink>()
   const adaptBun = (inner: Patch): void => {
-    replacePromiseMethods(inner, () => links?.getStore()?.unhandled !== undefined)
+    replaceThen(inner, () => links?.getStore()?.unhandled !== undefined)
     routeThroughEmit(inner, process)
   }
   if (process.versions?.bun !== undefined) patch.onUndo(applyPatch('bun-rejections', log, adaptBun))
+  const followsRaces = (): boolean => links?.getStore()?.followsRaces === true
+  patch.onUndo(applyPatch('races', log, (inner) => replaceRaces(inner, followsRaces)))
   filterRejections(patch, process, {
     unhandled(reason, promise) {
       const link = links?.getStore()

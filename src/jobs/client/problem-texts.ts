@@ -4,6 +4,8 @@ import { JOB_RESULT_CHARACTERS_MAX, JOB_STEPS_MAX } from '../wire/browser.ts'
 const TEXTS = {
   'result is not JSON': (step: string, why: string) =>
     `the result of step '${step}' cannot be stored (${why}): return plain data`,
+  'result is a generator': (step: string) =>
+    `step '${step}' returned a generator, whose code never runs: to stream, use an async function that calls output.write(chunk)`,
   'result is too large': (step: string, length: number) =>
     `the result of step '${step}' has ${length} characters as JSON, and the limit is ${JOB_RESULT_CHARACTERS_MAX}: return a reference to the data instead`,
   'run is too large': (limit: number) =>
@@ -34,6 +36,8 @@ const TEXTS = {
     `run ${run} has lost its worker ${crashes} times in a row without storing a step, also when it ran alone. Its next step probably crashes or blocks the process: correct that, and then retry the run`,
   'record is lost': (step: string) =>
     `the record of step '${step}' was not found again: rename the step`,
+  'signal does not fit': (step: string, why: string) =>
+    `the wait '${step}' has a stored signal that the contract refuses (${why}). The run keeps it: deploy a contract that accepts it. A retry on this contract skips it`,
   'retryDelayMs has thrown': (step: string, why: string) =>
     `retryDelayMs of step '${step}' has thrown (${why}): correct it`,
   'retryDelayMs is invalid': (step: string, given: string) =>

@@ -15,7 +15,7 @@ export interface AdviceFacts {
 
 const TEXTS = {
   'awaited no step': ({ run }) =>
-    `run ${run} has awaited something that is not a step, and was suspended meanwhile. It is resumed, but each replay repeats that work, and a crash can leave the run suspended. Move the work into run.step`,
+    `run ${run} has awaited something that is not a step, and was suspended meanwhile. It is resumed, but each replay repeats that work. Move the work into run.step`,
   'cancelled before a stored step': ({ run, stored }) =>
     `run ${run} was cancelled before its new code had come to the stored step '${stored}', so its cleanup may be incomplete. Put new steps behind run.patched`,
   'cancelled while stuck': ({ run, seconds }) =>
@@ -34,7 +34,7 @@ const TEXTS = {
     `a branch of run ${run} has asked for a step after its race or shield had ended, so that step does not run. A branch should await only the steps that it has begun itself`,
   'limit is unavailable': ({ reason }) => `${reason}`,
   'lost wait': ({ run, step }) =>
-    `the wait '${step}' of run ${run} has used a signal, although the function did not seem to await it. A wait that loses a Promise.race stays open, and uses up the next signal. Use run.race, a list of signals or timeoutMs instead`,
+    `the wait '${step}' of run ${run} has used a signal, although the function did not seem to await it. The worker cannot be sure that a wait has lost if its promise has several handlers, or if the race is hand-written. Use run.race, a list of signals or timeoutMs instead`,
   'matched field is missing': ({ event, field, reason, run }) =>
     `no event reaches run ${run} by match: '${field}', because its starting event '${event}' had no number or non-empty string in that field${reason || '. Send the field with both events'}`,
   'open runs are not limited': () =>
@@ -43,8 +43,6 @@ const TEXTS = {
     `run.patched('${change}') is first called inside step '${step}'. A replay does not enter a step that has ended, so a later call may give a run that has passed that step on other code the cleanup of the wrong path. Call it before the step too`,
   'replaced step': ({ run, step, stored }) =>
     `run ${run} has executed step '${step}' in place of the stored step '${stored}', which may have repeated an effect. Put such a change behind run.patched`,
-  'returned a generator': ({ step }) =>
-    `step '${step}' returned a generator, whose code never runs. To stream, use an async function that calls output.write(chunk)`,
   'shield ignores its argument': () =>
     'a shield protects only the steps that begin through its own argument, as in run.shield((run) => run.step(…))',
   'sleeps for a timestamp': ({ step }) =>

@@ -64,17 +64,18 @@ export function answerRequest(
     const reason = isCancellation(error) ? 'its handler was cancelled' : 'its handler has thrown'
     if (wait?.taken !== undefined && !execution.hasHalted)
       decline(store, wait.taken, 'failed', reason)
+    // Like any step, it may fail before the function awaits it. An earlier handler would hide from
+    // the probe of the wait who awaits it.
+    answering.catch(() => {})
     throw error
   }
 
-  const answering = begin(name, 'wait', (init) => {
+  const answering: Promise<unknown> = begin(name, 'wait', (init) => {
     wait = new RequestStep(init, { request, refuse, timeoutMs, waits })
     return wait
   })
     .then(answer)
     .catch(fail)
-  // Like any step, it may fail before the function awaits it.
-  answering.catch(() => {})
   return answering
 }
 

@@ -1,13 +1,15 @@
 /**
- * Finds out whether the workflow's function is awaiting a promise at this moment. A wait that the
- * function awaited once and no longer does has lost a plain `Promise.race`.
+ * Finds out whether the workflow's function is awaiting a promise at this moment.
  *
  * V8 adds the chain of awaiting functions to the stack trace of an async function. It follows that
  * chain through `then` and the combinators of `Promise`, and stops at a promise that has settled
  * (https://v8.dev/docs/stack-trace-api#async-stack-traces). It also stops at a promise with several
- * handlers, and other engines may record no such chain, so an answer of "no" is only a hint.
+ * handlers, and other engines may record no such chain, so the answer can be `unknown`.
  */
-import { OPEN_RACE_FRAME, withStackDepth } from '../../core/base/index.ts'
+import { raceStateIn, withStackDepth } from '../../core/base/index.ts'
+
+/** A promise is `lost` if it is certain that only a decided race awaits it. */
+export type AwaitState = 'awaited' | 'lost' | 'unknown'
 
 const FRAMES_MAX = 200
 
@@ -20,13 +22,13 @@ export class AwaitProbe {
   /** The promise for the function. It settles like `outcome` after {@link end}. */
   readonly promise: Promise<unknown>
   #asked = Promise.withResolvers<void>()
-  #answer: ((isAwaited: boolean) => void) | undefined
+  #answer: ((state: AwaitState) => void) | undefined
 
   constructor(outcome: Promise<unknown>) {
     this.promise = this.#follow(outcome)
   }
 
-  isAwaited(): Promise<boolean> {
+  state(): Promise<AwaitState> {
     return new Promise((answer) => {
       this.#answer = answer
       this.#asked.resolve()
@@ -43,13 +45,17 @@ export class AwaitProbe {
       await this.#asked.promise
       if (this.#answer === undefined) return outcome
       this.#asked = Promise.withResolvers()
-      const stack = asyncStack()
-      this.#answer(stack.includes(awaitWorkflow.name) || stack.includes(OPEN_RACE_FRAME))
+      this.#answer(withStackDepth(FRAMES_MAX, stateOfCaller))
       this.#answer = undefined
     }
   }
 }
 
-function asyncStack(): string {
-  return withStackDepth(FRAMES_MAX, () => String(new Error('probe').stack))
+function stateOfCaller(): AwaitState {
+  const stack = String(new Error('probe').stack)
+  const race = raceStateIn(stack)
+  if (race !== 'lost')
+    return race === 'open' || stack.includes(awaitWorkflow.name) ? 'awaited' : 'unknown'
+  // A trace that has reached its limit may end at any frame.
+  return stack.split('\n').length > Reflect.get(Error, 'stackTraceLimit') ? 'unknown' : 'lost'
 }

@@ -6,6 +6,7 @@
  * Nothing of the tree is stored. The function gets its outcomes in the stored order, so each replay
  * builds and cancels the same branches.
  */
+import { type Cancel, followRaceMember } from '../../core/base/index.ts'
 import { awaitWorkflow } from './await-probe.ts'
 import { CancelledError, isCancellation } from './workflow-errors.ts'
 
@@ -123,14 +124,6 @@ export function endOf(what: string): Cancellation {
   return cancellationOf(`${what} has ended`, true)
 }
 
-/** Calls the function of a branch, and passes on how it ends. */
-export function runBranch(work: () => unknown, onEnd: (ending: Ending) => void): void {
-  awaitWorkflow(work).then(
-    (result) => onEnd({ result }),
-    (error: unknown) => onEnd({ error }),
-  )
-}
-
 export interface GroupInit {
   readonly parent: Branch
   readonly inside: string | undefined
@@ -147,6 +140,8 @@ export class Group implements Member {
   readonly #branches: Branch[]
   readonly #endings: (Ending & { readonly name: string })[] = []
   readonly #settled = Promise.withResolvers<unknown>()
+  /** A loser may still await a wait that it has begun outside of its branch. */
+  readonly #leaveBranches: Cancel[] = []
   #cancellation: Cancellation | undefined
 
   constructor(init: GroupInit) {
@@ -184,15 +179,20 @@ export class Group implements Member {
     this.#settled.promise.catch(() => {})
     for (const [at, [name, define]] of defines.entries()) {
       const branch = this.#branches[at] as Branch
-      runBranch(
-        () => define(branch),
-        (ending) => {
-          this.#endings.push({ ...ending, name })
-          branch.hasEnded = true
-          branch.cancel(endOf('its branch'))
-          this.#close(cancellationOf(`'${name}' has won the race`))
+      const end = (ending: Ending): void => {
+        this.#endings.push({ ...ending, name })
+        branch.hasEnded = true
+        branch.cancel(endOf('its branch'))
+        this.#close(cancellationOf(`'${name}' has won the race`))
+      }
+      const leave = followRaceMember(
+        awaitWorkflow(() => define(branch)),
+        {
+          onValue: (result) => end({ result }),
+          onError: (error) => end({ error }),
         },
       )
+      this.#leaveBranches.push(leave)
     }
     return this.#settled.promise
   }
@@ -207,6 +207,7 @@ export class Group implements Member {
     const { isShield, parent } = this.#init
     const { reject, resolve } = this.#settled
     parent.members.delete(this)
+    for (const leave of this.#leaveBranches) leave()
     for (const branch of this.#branches) {
       branch.isClosed = true
       parent.outwait(branch)

@@ -30,6 +30,7 @@ import type { AttemptEnding, HookedAttempt } from '../client/hooks/hooked-attemp
 import { markErrorOfStep } from '../client/hooks/step-errors.ts'
 import { JobCancelledError, WorkTimeLimitError } from '../client/job-errors.ts'
 import { AttemptOutput } from '../client/output/attempt-output.ts'
+import { problemText } from '../client/problem-texts.ts'
 import { HandledMessage } from '../client/queued-message.ts'
 import { type HandlerEnv, runHandler } from '../client/run-handler.ts'
 import { firstIdOf, RUN_INSTANCE_HEADER, type StepRecord } from '../wire/browser.ts'
@@ -374,7 +375,7 @@ export class CodeStep extends OpenStep {
     if (value === undefined) return undefined
     const { client, workflow } = this.host.deps
     if (Object.prototype.toString.call(value).endsWith('Generator]'))
-      this.host.deps.adviseOnce('returned a generator', { step: this.name })
+      throw new WorkflowDefinitionError(problemText('result is a generator', this.name))
     return storedResult(
       this.name,
       () => client.checks?.encodeFor(workflowQueue(workflow), value) ?? value,

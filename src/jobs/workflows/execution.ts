@@ -13,15 +13,8 @@ import { problemText } from '../client/problem-texts.ts'
 import type { StepRecord } from '../wire/browser.ts'
 import { type AdviceFacts, type AdviceTopic, adviceText } from './advice.ts'
 import { Agenda } from './agenda.ts'
-import {
-  Branch,
-  cancellationOf,
-  type Ending,
-  endOf,
-  Group,
-  type GroupInit,
-  runBranch,
-} from './branches.ts'
+import { awaitWorkflow } from './await-probe.ts'
+import { Branch, cancellationOf, type Ending, endOf, Group, type GroupInit } from './branches.ts'
 import { CodeStep } from './code-step.ts'
 import type { ExecutionState, Halt, HandBack, LiveState, RunEnd } from './execution-state.ts'
 import type { PlacedRecord } from './history.ts'
@@ -36,6 +29,7 @@ import {
   type StepHost,
   type StepMove,
 } from './open-step.ts'
+import { OpenWaits } from './open-waits.ts'
 import { outerAttemptOf } from './outer-attempt.ts'
 import type { Reading } from './patch-answers.ts'
 import { RunRejections } from './run-rejections.ts'
@@ -66,8 +60,7 @@ export class Execution implements StepHost {
   readonly deps: RunDeps
   readonly store: RunStore
   readonly root = new Branch()
-  /** The open waits for each signal. See wait-step.ts. */
-  readonly waits = new Map<string, WaitStep[]>()
+  readonly waits = new OpenWaits<WaitStep>()
   readonly lastWaits: LastWaits
   /** The place of the last outcome that the function has received before it ended. */
   lastOutcome: number | undefined
@@ -81,8 +74,6 @@ export class Execution implements StepHost {
   protected readonly fit: HistoryFit
   /** The races and shields that have not settled, oldest first, and whether each is closing. */
   readonly #groups = new Map<Group, boolean>()
-  /** The waits that began in the function's present reaction. */
-  #newWaits: WaitStep[] = []
   /** The number of records up to the latest outcome that the function has received. */
   #seen = 0
   /** The number of the latest read of which the paused steps know. */
@@ -122,7 +113,12 @@ export class Execution implements StepHost {
   }
 
   start(work: () => unknown): void {
-    this.rejections.runFunction(() => runBranch(work, (ending) => this.#end(ending)))
+    this.rejections.runFunction(() => {
+      awaitWorkflow(work).then(
+        (result) => this.#end({ result }),
+        (error: unknown) => this.#end({ error }),
+      )
+    })
   }
 
   /** Returns the step's promise. It stays pending if the step cannot begin. */
@@ -143,7 +139,6 @@ export class Execution implements StepHost {
     this.fit.reach(step)
     step.branch.members.add(step)
     this.#agenda.add(step)
-    if (step instanceof WaitStep) this.#newWaits.push(step)
     this.#idling.noteActivity()
     const promise = step.open()
     if (step instanceof CodeStep && step.latest === undefined) this.#startAtOnce(step)
@@ -219,10 +214,8 @@ export class Execution implements StepHost {
   /** Resolves when the function has nothing left to do. */
   async #react(): Promise<void> {
     await microtasksDone()
-    if (this.#newWaits.length === 0) return
-    const waits = this.#newWaits
-    this.#newWaits = []
-    await Promise.all(waits.map((wait) => wait.probe()))
+    const probing = this.waits.probe()
+    if (probing !== undefined) await probing
   }
 
   /** Does the next thing that needs no waiting. Returns false if there is none. */

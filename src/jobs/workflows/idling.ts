@@ -16,6 +16,8 @@ const SUSPENDED_MS_MIN = 100
 const POLLING_MS_MAX = 1_000
 /** Watching a run costs a request, so a delivery that is over within this time does without. */
 const WATCHED_AFTER_MS = 100
+/** A run whose function may await I/O is replayed after pauses that begin and grow like this. */
+const RECHECK = { firstSeconds: 10, factor: 4 }
 
 const { nextTick } = (globalThis as { process?: { nextTick?(fn: () => void): void } }).process ?? {}
 
@@ -140,12 +142,13 @@ export class Idling {
     const store = this.#store
     const activeMs = this.#activeMs
     await Promise.all([store.flush(), this.nextTurn()])
+    const wakeAt = this.#isWoken ? until : Math.min(until, await this.#recheckAt(agenda))
     if (!this.#isWoken && until === NEVER)
       for (const step of [...agenda.pausedSteps]) step.beforeEndlessWait()
     // The writes have woken the execution, so it looks again before it comes back here.
     if (this.#isWoken || store.isReading) return false
     this.#state = 'suspending'
-    if (!(await store.suspend(until === NEVER ? null : until, this.#waitOf(agenda)))) {
+    if (!(await store.suspend(wakeAt === NEVER ? null : wakeAt, this.#waitOf(agenda)))) {
       await store.read()
       this.#state = 'running'
       return false
@@ -153,6 +156,18 @@ export class Idling {
     this.#state = 'suspended'
     if (this.#activeMs !== activeMs) this.#resume(this.#activeMs - activeMs)
     return true
+  }
+
+  /**
+   * A function that awaits none of its open waits may await something that is not a step. If its
+   * process ends meanwhile, only a replay lets it go on, and it may be the one that asks for the
+   * signal. So such a run gets a time to wake.
+   */
+  async #recheckAt({ pausedSteps }: Agenda): Promise<number> {
+    for (const step of [...pausedSteps]) if (await step.isKnownToBeAwaited()) return NEVER
+    const now = this.#store.now()
+    const idleSeconds = now - (this.#store.history.records.at(-1)?.record.at ?? now)
+    return now + Math.max(RECHECK.firstSeconds, RECHECK.factor * idleSeconds)
   }
 
   /**

@@ -165,6 +165,11 @@ export abstract class OpenStep implements Member {
   /** The run is about to be suspended with no time to wake it. The step may ask for a review. */
   beforeEndlessWait(): void {}
 
+  /** Only a wait can tell. Ask while the function is idle. */
+  async isKnownToBeAwaited(): Promise<boolean> {
+    return true
+  }
+
   get inside(): string | undefined {
     return this.outer?.step.name
   }

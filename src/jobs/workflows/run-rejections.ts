@@ -7,6 +7,7 @@ import {
   type Env,
   hasRejectionListener,
   loggedError,
+  macroTurn,
   runLinked,
   type WorkLink,
 } from '../../core/base/index.ts'
@@ -38,6 +39,7 @@ interface Owners {
 export class RunLink implements WorkLink {
   /** Whether the work was stopped before its end. It might still have handled its rejections. */
   isCutOff = false
+  followsRaces = false
   readonly #owners: Owners
 
   constructor(owners: Owners) {
@@ -75,6 +77,7 @@ export class RunRejections implements RejectionOwner {
     this.#deps = deps
     this.#owners = { byLink: new WeakMap(), runId, report: deps.report }
     this.#ofFunction = this.#link(this)
+    this.#ofFunction.followsRaces = true
   }
 
   runFunction(work: () => void): void {
@@ -139,11 +142,9 @@ export class RunRejections implements RejectionOwner {
     return []
   }
 
-  /** The runtime reports unhandled rejections at the end of a turn. Virtual time has no turns. */
+  /** The runtime reports unhandled rejections at the end of a real turn, also in virtual time. */
   #afterTurn(then: () => void): void {
-    const turn = this.#deps.env.timers.nextTurn?.()
-    if (turn === undefined) then()
-    else void turn.then(then)
+    void macroTurn().then(then)
   }
 
   #link(owner: RejectionOwner): RunLink {

@@ -2,14 +2,16 @@
  * A step that waits for a signal. The storage stamps both the signal and the deadline, so a signal
  * wins if it arrived in time, however late a worker looks. A later one is kept for the next wait.
  *
- * Of several waits for one signal, the oldest gets it. But a wait that has lost a plain
- * `Promise.race` is still open, and it gives way to any newer one.
+ * Of several waits for one signal, the oldest gets it. A wait that has lost a race is still open,
+ * but takes no signal unless the function awaits it again. If it only seems to have been left, it
+ * gives way to any newer wait.
  */
 
-import { loggedMessage } from '../../core/base/index.ts'
 import { copyValue, SchemaError, workflowQueue } from '../../core/wire/browser.ts'
+import { problemText } from '../client/problem-texts.ts'
 import { RUN_WAIT_NAMES_MAX, type StepRecord } from '../wire/browser.ts'
 import { AwaitProbe } from './await-probe.ts'
+import { watchAwaits } from './await-watch.ts'
 import type { PlacedRecord, PlacedSignal } from './history.ts'
 import {
   NEVER,
@@ -19,15 +21,17 @@ import {
   type StepMove,
   type StepWait,
 } from './open-step.ts'
+import type { OpenWaits } from './open-waits.ts'
 import { looksLikeTimestamp } from './sleep-time.ts'
 import { NEEDS_TIME } from './time-steps.ts'
+import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 export interface WaitInit {
   /** With a list, the step's value also names the signal. */
   readonly signals: string | readonly string[]
   readonly timeoutMs: number
-  /** The open waits of the run for each signal, oldest first. The steps keep it up to date. */
-  readonly waits: Map<string, WaitStep[]>
+  /** The steps keep it up to date. */
+  readonly waits: OpenWaits<WaitStep>
 }
 
 export class WaitStep extends OpenStep {
@@ -37,6 +41,8 @@ export class WaitStep extends OpenStep {
   #probe: AwaitProbe | undefined
   #wasAwaited = false
   #isAwaited = false
+  /** The run's number of signals at the latest probe, if that has found the step lost. */
+  #lostAtSignals: number | undefined
   /** The value of the signal that this execution has chosen, as its schema returned it. */
   #checked: { readonly value: unknown } | undefined
 
@@ -52,6 +58,19 @@ export class WaitStep extends OpenStep {
     return this.#checked !== undefined && !this.#isAwaited && (this.#wasAwaited || hasRival)
   }
 
+  /** The function may have awaited the step again, so a further signal needs another probe. */
+  get isLost(): boolean {
+    return this.#lostAtSignals === this.host.store.history.signalCount
+  }
+
+  get seemsLeft(): boolean {
+    return this.#wasAwaited && !this.#isAwaited
+  }
+
+  get hasUnusedSignal(): boolean {
+    return this.#hasSignalUpTo(NEVER)
+  }
+
   override get awaited(): StepWait {
     return { kind: 'signal', names: this.signalNames }
   }
@@ -62,22 +81,39 @@ export class WaitStep extends OpenStep {
 
   override async settle(outcome: PlacedRecord): Promise<boolean> {
     const isSettled = await super.settle(outcome)
-    if (!isSettled) this.#line()
+    if (!isSettled) this.#init.waits.add(this)
     return isSettled
   }
 
   override open(): Promise<unknown> {
     const state = this.latest?.record.state ?? 'waiting'
     if (state !== 'waiting') return super.open()
-    this.#line()
+    this.#init.waits.add(this)
     this.#probe = new AwaitProbe(super.open())
     return this.#probe.promise
   }
 
   /** Notes whether the function awaits the step. Call it only while the function is idle. */
   async probe(): Promise<void> {
-    this.#isAwaited = (await this.#probe?.isAwaited()) ?? true
+    const { waits } = this.#init
+    const probe = this.#probe
+    const state = (await probe?.state()) ?? 'awaited'
+    this.#isAwaited = state === 'awaited'
     this.#wasAwaited ||= this.#isAwaited
+    // The next attempt of an outer step asks for this one again, and needs its outcome.
+    if (probe !== undefined && state === 'lost' && this.outer === undefined) {
+      this.#lostAtSignals = this.host.store.history.signalCount
+      if (waits.lost.has(this)) return
+      waits.lost.add(this)
+      void watchAwaits(probe.promise, () => this.hasUnusedSignal && this.host.reconsider(this))
+    } else if (waits.lost.delete(this)) {
+      this.#lostAtSignals = undefined
+      this.host.review(this)
+    }
+  }
+
+  override async isKnownToBeAwaited(): Promise<boolean> {
+    return ((await this.#probe?.state()) ?? 'awaited') === 'awaited'
   }
 
   nextMove(waiting: StepRecord | undefined): StepMove {
@@ -95,18 +131,17 @@ export class WaitStep extends OpenStep {
       }
     if (waiting === undefined) return this.#begin()
     if (store.readAt < deadline) return { to: 'pause', until: deadline }
+    // The signal came in time, so the function gets it if it comes back to this wait. A cleanup
+    // must be able to end without that.
+    if (this.isLost && !this.branch.isCleaningUp && this.#hasSignalUpTo(deadline))
+      return { to: 'pause', until: NEVER }
     return { to: 'decide', at: deadline, decide: async () => ({ state: 'timed_out', started_at }) }
   }
 
   override close(): void {
-    const { waits } = this.#init
     this.#probe?.end()
-    for (const name of this.signalNames) {
-      const line = waits.get(name) ?? []
-      if (line.includes(this)) line.splice(line.indexOf(this), 1)
-      if (line.length === 0) waits.delete(name)
-    }
-    this.#reviewFirsts()
+    this.#init.waits.remove(this)
+    this.#reviewOthers()
   }
 
   async resultOf({ signal: place }: StepRecord): Promise<unknown> {
@@ -122,25 +157,22 @@ export class WaitStep extends OpenStep {
     return typeof this.#init.signals === 'string' ? value : { name, value }
   }
 
-  #line(): void {
+  /** Another wait may be the first for a signal, and a lost one may have to time out. */
+  #reviewOthers(): void {
     const { waits } = this.#init
     for (const name of this.signalNames) {
-      const line = waits.get(name) ?? []
-      waits.set(name, line)
-      line.push(this)
-    }
-  }
-
-  /** Returns the wait that gets the next signal of this name. Only that one looks for it. */
-  #firstFor(name: string): WaitStep | undefined {
-    return this.#init.waits.get(name)?.find((wait) => !wait.#givesWay(name))
-  }
-
-  #reviewFirsts(): void {
-    for (const name of this.signalNames) {
-      const first = this.#firstFor(name)
+      const first = waits.firstFor(name)
       if (first !== undefined) this.host.review(first)
     }
+    for (const lost of waits.lost) if (lost.#init.timeoutMs !== NEVER) this.host.review(lost)
+  }
+
+  #hasSignalUpTo(time: number): boolean {
+    const { history } = this.host.store
+    return this.signalNames.some((name) => {
+      const signal = history.unusedSignal(name)
+      return signal !== undefined && signal.at <= time
+    })
   }
 
   #begin(): StepMove {
@@ -157,36 +189,42 @@ export class WaitStep extends OpenStep {
 
   #oldestSignal(): PlacedSignal | undefined {
     const { history } = this.host.store
-    const names = this.signalNames.filter((name) => this.#firstFor(name) === this)
-    const signals = names.flatMap((name) => history.unusedSignal(name) ?? [])
+    const { waits } = this.#init
+    if (this.isLost) return undefined
+    const signals = this.signalNames
+      .flatMap((name) => history.unusedSignal(name) ?? [])
+      .filter(({ name }) => waits.firstFor(name) === this)
     return signals.sort((a, b) => a.place - b.place)[0]
-  }
-
-  #givesWay(name: string): boolean {
-    return this.#wasAwaited && !this.#isAwaited && this.#init.waits.get(name)?.at(-1) !== this
   }
 
   async #take(signal: PlacedSignal, started_at: number): Promise<StepChange | undefined> {
     await this.probe()
-    if (this.#givesWay(signal.name)) return void this.#reviewFirsts()
-    this.#checked = await this.accept(signal)
-    return this.#checked && { state: 'completed', started_at, signal: signal.place }
+    const isFirst = this.#init.waits.firstFor(signal.name) === this
+    this.#checked = isFirst ? await this.accept(signal) : undefined
+    if (this.#checked === undefined) return void this.#reviewOthers()
+    return { state: 'completed', started_at, signal: signal.place }
   }
 
-  /** Skips a signal that the contract refuses. Only a sender without the contract can send one. */
+  /**
+   * A signal that the contract refuses was confirmed all the same, by a sender with another
+   * contract or with none. It fails the run and stays unused, so that a retry on a corrected
+   * contract gets it. A retry on a contract that still refuses it is the decision to skip it.
+   * @throws {WorkflowDefinitionError} If the signal does not fit, and has not failed the run yet.
+   */
   protected async accept(signal: PlacedSignal): Promise<{ readonly value: unknown } | undefined> {
-    const { deps, store } = this.host
+    const { store } = this.host
+    const { history } = store
     try {
       return await this.check(signal)
-    } catch (error) {
-      if (!(error instanceof SchemaError)) throw error
-      store.history.useSignal(signal.place)
-      deps.env.log
-        .scope('client.api')
-        .warn(
-          `run ${store.message.messageId} skips a signal: ${loggedMessage(deps.env.log, error)}`,
-        )
-      return undefined
+    } catch (cause) {
+      if (!(cause instanceof SchemaError)) throw cause
+      const hasFailedRun = history.records.some(
+        ({ record }) => record.unfit_signal === signal.place && record.retry !== history.retryKey,
+      )
+      if (hasFailedRun) return void history.useSignal(signal.place)
+      store.note('declined', { unfit_signal: signal.place })
+      const problem = problemText('signal does not fit', this.name, cause.message)
+      throw new WorkflowDefinitionError(problem, { cause })
     }
   }
 

@@ -6,23 +6,18 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { RunContext, StepFailedError } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
-import { startNode } from '../../support/nodes.ts'
 import { STORED, setUp } from './sim-world.ts'
 
 const ONCE = { retries: 0 }
 const QUIET = { onError() {} }
 
 it.each([function* () {}, async function* () {}])(
-  'a step that is a generator gets one warning (%#)',
+  'a step that is a generator fails its run, because its code would never run (%#)',
   async (work) => {
-    const { fabric, node, start, warnings } = await setUp()
-    node.workflow('a', (run) =>
-      Promise.all(['b', 'c'].map((name) => run.step(name, work as () => unknown))),
-    )
-    await fabric.settle((await start('a')).result())
-    expect(
-      warnings().filter((text) => /'b' returned a generator.*output\.write|'c'/.test(text)),
-    ).toHaveLength(1)
+    const { fabric, node, start } = await setUp()
+    node.workflow('a', (run) => run.step('b', work as () => unknown), QUIET)
+    const result = fabric.settle((await start('a')).result())
+    await expect(result).rejects.toThrow(/'b' returned a generator.*output\.write/)
   },
 )
 
@@ -301,14 +296,13 @@ describe('a rejection that nobody handles', () => {
   })
 
   it('in the work of a step is reported, and the result of the step counts', async () => {
-    // The runtime reports a rejection at the end of a turn, and virtual time has no turns.
-    const node = await startNode()
+    const { fabric, node, start } = await setUp()
     const errors: unknown[] = []
     const charge = () => [Promise.reject(new Error('no receipt')), 'charged'][1]
     node.workflow('order', (run) => run.step('charge', charge), {
       onError: (error) => errors.push(error),
     })
-    expect(await (await node.workflows.start('order', null)).result()).toBe('charged')
+    expect(await fabric.settle((await start('order')).result())).toBe('charged')
     expect(errors).toMatchObject([{ message: 'no receipt' }])
   })
 })
@@ -329,6 +323,30 @@ describe('the function', () => {
     expect(warnings()).toEqual([expect.stringContaining('awaited something that is not a step')])
     await fabric.settle(run.signal('approval', 'Ada'))
     expect(await fabric.settle(run.result())).toBe('Ada')
+  })
+
+  it('goes on although its worker has ended while it awaited I/O outside a step', async () => {
+    const { fabric, node, start } = await setUp()
+    const define = (io: () => unknown) => async (run: RunContext) => {
+      const approval = run.waitFor('approval')
+      await io()
+      await run.step('ask', () => ++asked)
+      return approval
+    }
+    let asked = 0
+    const worker = node.workflow(
+      'approval',
+      define(() => new Promise(() => {})),
+    )
+    await start('approval')
+    await fabric.advance(1_000)
+    await fabric.settle(worker.stop())
+    node.workflow(
+      'approval',
+      define(() => {}),
+    )
+    await fabric.advance(15_000)
+    expect(asked).toBe(1)
   })
 
   it('passes its async context on to its steps', async () => {
@@ -417,10 +435,11 @@ describe('a wait that has lost a plain Promise.race', () => {
     expect(await fabric.settle(run.result())).toEqual([1, 2, 3])
   })
 
-  it('is reported if it uses a signal because no newer wait has begun yet', async () => {
+  it('is reported if it uses a signal after a hand-written race', async () => {
     const { fabric, node, start, warnings } = await setUp()
     node.workflow('reminders', async (run) => {
-      await Promise.race([run.waitFor('reply'), run.sleep('patience', 500)])
+      const members = [run.waitFor('reply'), run.sleep('patience', 500)]
+      await new Promise((resolve) => members.map((member) => member.then(resolve)))
       await run.sleep('rest', 60_000)
     })
     const run = await start('reminders')

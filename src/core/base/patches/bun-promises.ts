@@ -11,25 +11,15 @@ import type { Patch } from './patch.ts'
 
 type Handler = (outcome: unknown) => unknown
 
-/**
- * With `then` replaced, an async stack trace ends at a `Promise.race`. It has a frame of this name
- * for as long as the race is undecided.
- */
-export const OPEN_RACE_FRAME = 'awaitInOpenRace'
-
-/** @param applies Whether the calling code gets the replacements, and not the original methods. */
-export function replacePromiseMethods(patch: Patch, applies: () => boolean): void {
-  const [originalThen, originalRace] = [Promise.prototype.then, Promise.race]
+/** @param applies Whether the calling code gets the replacement, and not the original method. */
+export function replaceThen(patch: Patch, applies: () => boolean): void {
+  const originalThen = Promise.prototype.then
   function then(this: Promise<unknown>, onValue?: Handler, onError?: Handler) {
     return applies() && this.constructor === Promise
       ? thenByAwait(this, onValue, onError)
       : originalThen.call(this, onValue, onError)
   }
-  function race(this: unknown, values: unknown[]) {
-    return applies() && this === Promise ? raceByAwait(values) : originalRace.call(this, values)
-  }
   patch.replace(Promise.prototype, 'then', { value: then })
-  patch.replace(Promise, 'race', { value: race })
 }
 
 async function thenByAwait(promise: Promise<unknown>, onValue?: Handler, onError?: Handler) {
@@ -41,23 +31,4 @@ async function thenByAwait(promise: Promise<unknown>, onValue?: Handler, onError
     throw error
   }
   return typeof onValue === 'function' ? onValue(value) : value
-}
-
-function raceByAwait(values: Iterable<unknown>): Promise<unknown> {
-  return new Promise((resolve, reject) => {
-    const members = [...values].map((value) => Promise.resolve(value))
-    // A minifier keeps the name of a method.
-    const frames = {
-      async awaitInOpenRace(member: Promise<unknown>) {
-        try {
-          resolve(await member)
-        } catch (error) {
-          reject(error)
-        }
-        // A stack trace ends at a promise with two handlers.
-        for (const loser of members.splice(0)) loser.catch(() => {})
-      },
-    }
-    for (const member of members) void frames[OPEN_RACE_FRAME](member)
-  })
 }

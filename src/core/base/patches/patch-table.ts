@@ -156,11 +156,16 @@ export const PATCHES = {
     also: 'It lasts from the first run until its node or client [has stopped](#contexts). Deno gets two listeners on `globalThis` instead.',
     without: 'A rejection that a workflow awaits only later ends the process.',
   },
+  races: {
+    group: 'work',
+    replaces: ['Promise.{race,any}'],
+    also: 'It is a part of `rejections`. Only the function of a workflow gets the replacements, which give the same results.',
+    without: 'A `waitFor` that has lost such a race can use up a signal.',
+  },
   'bun-rejections': {
     group: 'work',
     replaces: [
       'Promise.prototype.then',
-      'Promise.race',
       'process.{on,once,off,emit,addListener,prepend*,remove*,listener*,rawListeners}',
     ],
     listens: ['unhandledRejection', 'rejectionHandled'],

@@ -1,0 +1,62 @@
+/** The open waits of one execution, in the order in which they get the signals of each name. */
+
+/** The members of `WaitStep` that are needed here. */
+interface Wait {
+  readonly signalNames: readonly string[]
+  /** Whether only a decided race awaits it. */
+  readonly isLost: boolean
+  /** Whether the function awaited it once, and no longer seems to. */
+  readonly seemsLeft: boolean
+  readonly hasUnusedSignal: boolean
+  probe(): Promise<void>
+}
+
+export class OpenWaits<W extends Wait> {
+  readonly #lines = new Map<string, W[]>()
+  /** The waits that began in the function's present reaction. */
+  #new: W[] = []
+  /** The waits that their latest probe has found lost. They keep this set up to date. */
+  readonly lost = new Set<W>()
+
+  has(name: string): boolean {
+    return this.#lines.has(name)
+  }
+
+  add(wait: W): void {
+    this.#new.push(wait)
+    for (const name of wait.signalNames) {
+      const line = this.#lines.get(name) ?? []
+      this.#lines.set(name, line)
+      line.push(wait)
+    }
+  }
+
+  remove(wait: W): void {
+    this.lost.delete(wait)
+    for (const name of wait.signalNames) {
+      const line = this.#lines.get(name) ?? []
+      if (line.includes(wait)) line.splice(line.indexOf(wait), 1)
+      if (line.length === 0) this.#lines.delete(name)
+    }
+  }
+
+  /** Returns the wait that gets the next signal of this name. Only that one looks for it. */
+  firstFor(name: string): W | undefined {
+    const line = this.#lines.get(name) ?? []
+    return (
+      line.find((wait) => !wait.isLost && !wait.seemsLeft) ?? line.findLast((wait) => !wait.isLost)
+    )
+  }
+
+  /**
+   * Probes the new waits, and the lost ones that leave a signal unused, because the function may
+   * await them again. Call it whenever the function is idle. It returns undefined if there are
+   * none.
+   */
+  probe(): Promise<unknown> | undefined {
+    if (this.#new.length === 0 && this.lost.size === 0) return undefined
+    const due = [...this.#new, ...[...this.lost].filter((wait) => wait.hasUnusedSignal)]
+    this.#new = []
+    return Promise.all(due.map((wait) => wait.probe()))
+  }
+}

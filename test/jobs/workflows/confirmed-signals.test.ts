@@ -1,0 +1,180 @@
+/** A signal that was confirmed takes effect, also after a lost race and a change of its schema. */
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { z } from 'zod'
+import { type Client, connect, defineContract, type RunContext } from '../../../src/index.ts'
+import { exportRun, replay } from '../../../src/testing.ts'
+import { startNode } from '../../support/nodes.ts'
+import { setUp } from './sim-world.ts'
+
+const DAY_MS = 86_400_000
+
+type Define = (run: RunContext) => unknown
+type Wait = (run: RunContext, timeoutMs?: number) => Promise<unknown>
+type Race = (run: RunContext, wait: () => Promise<unknown>) => Promise<unknown>
+
+const direct: Wait = (run, timeoutMs) => run.waitFor('paid', { step: 'in time', timeoutMs })
+const WAITS: [string, Wait][] = [
+  ['directly', direct],
+  ['through then', (run, ms) => direct(run, ms).then((value) => value)],
+  ['through a helper', async (run, ms) => await direct(run, ms)],
+]
+const RACES: [string, Race][] = [
+  ['Promise.race', (run, wait) => Promise.race([wait(), run.sleep('due', 500)])],
+  ['Promise.any', (run, wait) => Promise.any([wait(), run.sleep('due', 500)])],
+  [
+    'nested races',
+    (run, wait) =>
+      Promise.race([Promise.any([wait(), run.sleep('never', DAY_MS)]), run.sleep('due', 500)]),
+  ],
+  ['run.race', (run, wait) => run.race({ wait, due: (run) => run.sleep('due', 500) })],
+]
+
+/** Pays after the race and during the rest that follows it. Another worker may then take over. */
+async function paidLate(define: Define, { isTakenOver = false } = {}) {
+  const { fabric, node, start, warnings } = await setUp()
+  const worker = node.workflow('invoice', define)
+  const run = await start('invoice')
+  await fabric.advance(1_000)
+  if (isTakenOver) await fabric.settle(worker.stop())
+  await fabric.settle(run.signal('paid', 49))
+  if (isTakenOver) node.workflow('invoice', define)
+  await fabric.advance(30_000)
+  return { fabric, node, run, result: await fabric.settle(run.result()), warnings: warnings() }
+}
+
+const again = (run: RunContext) => run.waitFor('paid', { step: 'late', timeoutMs: 1_000 })
+
+describe.each(RACES)('a wait that has lost %s', (_, race) => {
+  describe.each(WAITS)('%s', (_, wait) => {
+    it.each([false, true])(
+      'leaves the signal to a later one (taken over: %s)',
+      async (isTakenOver) => {
+        const define = async (run: RunContext) => {
+          await race(run, () => wait(run))
+          await run.sleep('rest', 5_000)
+          return again(run)
+        }
+        expect(await paidLate(define, { isTakenOver })).toMatchObject({ result: 49, warnings: [] })
+      },
+    )
+
+    it('gets a signal that came in time, and only it, if it is awaited again', async () => {
+      const { result } = await paidLate(async (run) => {
+        const paid = wait(run, 3_000)
+        await race(run, () => paid)
+        await run.sleep('rest', 5_000)
+        return [await paid, (await again(run)) ?? 'none']
+      })
+      expect(result).toEqual([49, 'none'])
+    })
+  })
+})
+
+describe('a wait that has lost a race', () => {
+  it.each(WAITS)('wins the next race into which it is put %s', async (_, wait) => {
+    const { result } = await paidLate(async (run) => {
+      const paid = wait(run)
+      await Promise.race([paid, run.sleep('due', 500)])
+      await run.sleep('rest', 5_000)
+      return Promise.race([paid, run.sleep('last', 500)])
+    })
+    expect(result).toBe(49)
+  })
+
+  it('times out once a later wait has taken its signal', async () => {
+    const { result } = await paidLate(async (run) => {
+      const paid = direct(run, 3_000)
+      await Promise.race([paid, run.sleep('due', 500)])
+      await run.sleep('rest', 5_000)
+      return [await again(run), (await paid) ?? 'none']
+    })
+    expect(result).toEqual([49, 'none'])
+  })
+
+  it('leaves the signal to the next generation', async () => {
+    const { result } = await paidLate(async (run, ...[isNext]: unknown[]) => {
+      if (isNext) return again(run)
+      await Promise.race([direct(run), run.sleep('due', 500)])
+      await run.sleep('rest', 5_000)
+      return run.continueAsNew(true)
+    })
+    expect(result).toBe(49)
+  })
+
+  it('does the same in the replay of an export', async () => {
+    const define = async (run: RunContext) => {
+      await Promise.race([direct(run), run.sleep('due', 500)])
+      await run.sleep('rest', 5_000)
+      return again(run)
+    }
+    const { fabric, node, run } = await paidLate(define)
+    const exported = await fabric.settle(exportRun(node, 'invoice', run.id))
+    expect(await replay(exported, (node) => node.workflow('invoice', define))).toMatchObject({
+      differences: [],
+      ending: 'The code returns 49, as the run did.',
+    })
+  })
+
+  it('leaves a request to a later answer', async () => {
+    const { fabric, node, start } = await setUp()
+    node.workflow('seats', async (run) => {
+      await Promise.race([run.answer('book', () => 'lost'), run.sleep('due', 500)])
+      await run.sleep('rest', 5_000)
+      await run.answer('book', () => 'booked', { step: 'late' })
+    })
+    const run = await start('seats')
+    await fabric.advance(1_000)
+    const answer = run.request('book', null)
+    await fabric.advance(10_000)
+    expect(await answer).toBe('booked')
+  })
+})
+
+describe('a stored signal that a deploy has made invalid', () => {
+  const OLD = z.object({ by: z.string() })
+  const NEW = OLD.extend({ reason: z.string() })
+  const contractWith = (approval: z.ZodType) =>
+    defineContract({ workflows: { refund: { input: z.null(), signals: { approval } } } })
+  const refund = (run: RunContext) => run.waitFor('approval', { timeoutMs: 60_000 })
+
+  async function failedByDeploy() {
+    const node = await startNode()
+    async function deploy(approval: z.ZodType) {
+      const client = await connect({ url: node.url, contract: contractWith(approval) })
+      onTestFinished(() => client.close())
+      return (client as unknown as Client).workflow('refund', refund, { onError() {} })
+    }
+    const first = await deploy(OLD)
+    await first.ready
+    const run = await node.workflows.start('refund', null)
+    for await (const { state } of run.watch()) if (state === 'suspended') break
+    await first.stop()
+    await run.signal('approval', { by: 'Ada' })
+    const exported = await exportRun(node, 'refund', run.id)
+    const second = await deploy(NEW)
+    await expect(run.result()).rejects.toThrow(/wait 'approval' has a stored signal.*reason/)
+    return { deploy, exported, run, second }
+  }
+
+  it('fails the run, which gets it after a rollback', async () => {
+    const { deploy, run, second } = await failedByDeploy()
+    await second.stop()
+    await deploy(OLD)
+    await run.retry()
+    expect(await run.result()).toEqual({ by: 'Ada' })
+  })
+
+  it('is skipped by a retry on the same contract', async () => {
+    const { run } = await failedByDeploy()
+    await run.retry()
+    await run.signal('approval', { by: 'Ada', reason: 'late' })
+    expect(await run.result()).toEqual({ by: 'Ada', reason: 'late' })
+  })
+
+  it('is found by a replay before the deploy', async () => {
+    const { exported } = await failedByDeploy()
+    const define = (node: unknown) => (node as Client).workflow('refund', refund)
+    const { differences } = await replay(exported, define, { contract: contractWith(NEW) })
+    expect(differences).toMatchObject([{ kind: 'throws' }])
+  })
+})
