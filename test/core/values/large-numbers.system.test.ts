@@ -8,7 +8,12 @@ const ENCRYPTION = { current: 'k1', keys: { k1: 'ab'.repeat(32) } }
 
 describe.each(STORAGES)('on %s', (_, storage) => {
   it.each([undefined, ENCRYPTION])('both arrive as they were sent (%#)', async (encryption) => {
-    const settings = { port: 0, monitoringEnabled: false, logLevel: 'CRITICAL' } as const
+    const settings = {
+      host: '127.0.0.1',
+      port: 0,
+      monitoringEnabled: false,
+      logLevel: 'CRITICAL',
+    } as const
     const node = await createNode({ ...settings, ...(await storage()) }, { encryption })
     onTestFinished(() => node.stop())
     await node.start()

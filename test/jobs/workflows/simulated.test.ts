@@ -115,6 +115,8 @@ describe('a contract', () => {
     await fabric.settle(
       client.untyped.call('queue_job_signal', run.queue, run.id, 'back', 'unchecked'),
     )
+    await expect(fabric.settle(run.result())).rejects.toThrow('signal that the contract refuses')
+    await fabric.settle(run.retry())
     await fabric.settle(run.signal('back', { on }))
     const result = await fabric.settle(run.result())
     expectTypeOf(result).toEqualTypeOf<Date[]>()

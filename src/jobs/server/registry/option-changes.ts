@@ -8,6 +8,8 @@ import { shownChanges, withDeclaredExpiry } from './declared-expiry.ts'
  * default retries outlast an outage of at least 17 seconds even with the least jitter.
  */
 const DECLARED_BACKOFF_SECONDS = 5
+/** These flags can be on although they are absent, so their `false` must be stored. */
+const MAY_BE_ON: ReadonlySet<keyof QueueConfig> = new Set(['require_encryption', 'strict_turns'])
 
 /**
  * Returns the options of a declaration, with back-off for a queue that has none. A declaration sets
@@ -35,20 +37,22 @@ export function updatedConfig(
   current: QueueConfig,
 ): QueueConfig {
   const config = queueConfig(name, given, current)
-  // `changesBetween` reports null as the earlier value of this flag, so null must undo the change.
-  return (given.fair_share as unknown) === null && config.fair_share
-    ? { ...config, fair_share: false }
-    : config
+  // `changesBetween` reports null as the earlier value of these flags, so null must undo the
+  // change.
+  return {
+    ...config,
+    ...((given.fair_share as unknown) === null && config.fair_share && { fair_share: false }),
+    ...((given.strict_turns as unknown) === null &&
+      config.strict_turns === false && { strict_turns: true }),
+  }
 }
 
 export function changesBetween(before: QueueConfig, after: QueueConfig): QueueOptionChanges {
   const options = Object.keys(after) as (keyof QueueConfig)[]
   const changed = options.filter((option) => (before[option] ?? null) !== (after[option] ?? null))
-  // An option that is off is either absent, null or false. Only the default of
-  // `require_encryption` depends on the process, so that its `false` must be stored.
+  // An option that is off is either absent, null or false.
   const real = changed.filter(
-    (option) =>
-      before[option] !== undefined || after[option] !== false || option === 'require_encryption',
+    (option) => before[option] !== undefined || after[option] !== false || MAY_BE_ON.has(option),
   )
   return Object.fromEntries(
     real.map((option) => [option, { from: before[option] ?? null, to: after[option] }]),
