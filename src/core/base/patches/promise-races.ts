@@ -30,7 +30,7 @@ const frames = {
   },
 }
 
-/** Says what the innermost and the outer races on an async stack trace make of its promise. */
+/** Returns the state of the outermost race on an async stack trace. */
 export function raceStateIn(stack: string): 'lost' | 'open' | 'none' {
   const member = stack.lastIndexOf('awaitRaceMember')
   if (member === -1) return 'none'
@@ -93,11 +93,11 @@ function followingConstructor(combinator: 'race' | 'any'): object {
   function Following(executor: (resolve: Handler, reject: Handler) => void): Promise<unknown> {
     return new Promise(executor)
   }
-  Following.resolve = (value: unknown) => ({
+  function resolve(value: unknown): object {
     // biome-ignore lint/suspicious/noThenProperty: the combinator calls this method.
-    then: follow.bind(null, Promise.resolve(value)),
-  })
-  return Following
+    return { then: follow.bind(null, Promise.resolve(value)) }
+  }
+  return Object.assign(Following, { resolve })
 }
 
 function ignore(): void {}

@@ -108,9 +108,9 @@ describe('encodeJson', () => {
     )
   })
 
-  it('writes a number beyond 2^53 so that it is read as that number', () => {
+  it('writes a number beyond 2^53 so that it is read as that number', async () => {
     const large = fc.double({ min: 2 ** 53, max: 1e22, noNaN: true })
-    fc.assert(
+    await fc.assert(
       fc.property(large, (number) => {
         for (const value of [number, -number, { list: [number] }, [number, 2n ** 60n]])
           expect(parseJson(encodeJson(value))).toEqual(value)
