@@ -36,15 +36,13 @@ const TOKEN_TIMEOUT_MS = 30_000
 export class ClientLogin {
   readonly #env: Pick<Env, 'log' | 'timers'>
   readonly #source: TokenOptions['authToken']
-  readonly #tokenInUrl: boolean | undefined
-  /** The URLs at which a node has shown that it needs no token in the URL. */
-  readonly #currentNodes = new Set<string>()
+  readonly #tokenInUrl: boolean
   #needsNew = false
 
   constructor(env: Pick<Env, 'log' | 'timers'>, { authToken, tokenInUrl }: TokenOptions) {
     this.#env = env
     this.#source = authToken
-    this.#tokenInUrl = tokenInUrl
+    this.#tokenInUrl = tokenInUrl === true
   }
 
   /** Connects with the current token. If the node refuses it, a new token is tried at once. */
@@ -92,12 +90,8 @@ export class ClientLogin {
 
   async #dialWith(authToken: string | undefined, dial: Dial, url: string, options: DialOptions) {
     const renews = typeof this.#source === 'function'
-    // A function usually returns the secret of a user, which no failure may leak into a proxy's
-    // log.
-    const isAllowed = this.#tokenInUrl ?? (!renews && !this.#currentNodes.has(url))
-    const mayPutTokenInUrl = authToken === undefined || isAllowed
-    const connection = await dial(url, { ...options, authToken, renews, mayPutTokenInUrl })
-    if (connection.isCurrentNode) this.#currentNodes.add(url)
+    const tokenInUrl = this.#tokenInUrl
+    const connection = await dial(url, { ...options, authToken, renews, tokenInUrl })
     this.#needsNew = false
     return connection
   }

@@ -22,9 +22,8 @@ export interface ClientOptions {
    */
   readonly authToken?: string | TokenSource | undefined
   /**
-   * Whether a browser may put the token into the URL after a failed handshake. Python nodes need
-   * that, but proxies log URLs. By default, the token of a function never goes there, and a fixed
-   * token only until the client has reached a TypeScript node at that URL.
+   * Whether the token may be sent in the URL, where proxies log it. It is false by default. Only a
+   * Python node needs it: for a browser, and for a token that is not one word of Latin-1.
    */
   readonly tokenInUrl?: boolean | undefined
   /** API key (Node.js only). */

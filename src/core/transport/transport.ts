@@ -92,8 +92,6 @@ export interface Connection {
    * connections.
    */
   readonly headers: Readonly<Record<string, string>>
-  /** True in a browser if the node has shown that it needs no token in the URL. */
-  readonly isCurrentNode?: boolean
   readonly identity: RemoteIdentity
   readonly isOpen: boolean
   /** Bytes accepted by `send` that the kernel has not taken yet. */
@@ -307,10 +305,9 @@ export interface DialOptions {
   /** Whether the client can renew its token on the open connection. */
   readonly renews?: boolean | undefined
   /**
-   * Whether a browser repeats a failed handshake in the way that Python nodes need, with its token
-   * in the URL. Defaults to true.
+   * Whether the token may go into the URL, as Python nodes need in some cases. Defaults to false.
    */
-  readonly mayPutTokenInUrl?: boolean | undefined
+  readonly tokenInUrl?: boolean | undefined
   readonly apiKey?: string | undefined
   /**
    * The identity of the dialing node. If the remote side rejects the credential, it uses this to

@@ -7,7 +7,7 @@ import path from 'node:path'
 import { NestFactory } from '@nestjs/core'
 import fastify from 'fastify'
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from 'jose'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { connect as connectInBrowser } from '../../../src/client.ts'
 import { fastifyMpreg } from '../../../src/fastify.ts'
@@ -188,8 +188,13 @@ describe("a proxy's answer to a handshake", () => {
 
 describe("a browser's failed handshake", () => {
   it.each([
-    ['a fixed token', { authToken: 'a' }, ['/', '/?access_token=a']],
-    ['a fixed token that must stay out of URLs', { authToken: 'a', tokenInUrl: false }, ['/']],
+    ['a fixed token', { authToken: 'a' }, ['/']],
+    [
+      'a token that may go into URLs',
+      { authToken: 'a', tokenInUrl: true },
+      ['/', '/?access_token=a'],
+    ],
+    ['no token', {}, ['/', '/']],
     ['the token of a function', { authToken: () => 'a' }, ['/']],
   ])(
     'is repeated in the way of Python nodes only if that is allowed: %s',
@@ -205,6 +210,21 @@ describe("a browser's failed handshake", () => {
     },
   )
 })
+
+it.each(['two words', 'пароль'])(
+  'the token "%s" of Node.js logs in, and is in no URL',
+  async (token) => {
+    const urls: unknown[] = []
+    const { server, url } = await startSite({
+      authenticate: (login) => (login.token === token ? { id: 'ada' } : undefined),
+    })
+    const spy = vi.spyOn(server, 'emit')
+    await (await connect({ url, authToken: token })).close()
+    for (const [event, request] of spy.mock.calls as unknown[][])
+      if (event === 'upgrade') urls.push(Object(request).url)
+    expect(urls).toEqual(['/mpreg'])
+  },
+)
 
 describe('an invalid grant', () => {
   it.each([

@@ -17,8 +17,8 @@ import {
  * Opens a socket, and rejects with `AccessDeniedError` if the node refuses the client.
  *
  * To a browser, a node that does not understand the handshake looks like any other failure. So a
- * failed handshake is repeated with the token in the URL, if the options allow it. Python nodes
- * read a browser's token only from there.
+ * failed handshake is repeated without subprotocols. Python nodes read a browser's token only from
+ * the URL, so a handshake with a token is repeated only with `tokenInUrl`.
  * @param adopt Takes over the open socket. It is called before the socket's first message.
  */
 export async function openBrowserSocket<T>(
@@ -36,7 +36,7 @@ export async function openBrowserSocket<T>(
     return await open(url, offered, options, adopt)
   } catch (error) {
     const mayBePython = Object(error).code === 'CONNECTION' && !options.signal?.aborted
-    if (!mayBePython || options.mayPutTokenInUrl === false) throw error
+    if (!mayBePython || (token && options.tokenInUrl !== true)) throw error
     const withToken = new URL(url)
     if (token) withToken.searchParams.set('access_token', token)
     return open(withToken, [], options, adopt)

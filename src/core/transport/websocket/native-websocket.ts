@@ -66,7 +66,6 @@ class NativeWebSocketConnection implements Connection {
   readonly protocol: 'ws' | 'wss'
   readonly dialed = true
   readonly remote: string
-  readonly isCurrentNode: boolean
   readonly headers = NO_HEADERS
   readonly identity = { method: 'none' } as const
   readonly #socket: WebSocket
@@ -88,7 +87,6 @@ class NativeWebSocketConnection implements Connection {
     this.kind = options.kind ?? 'client'
     this.protocol = protocol
     this.remote = remote
-    this.isCurrentNode = Boolean(socket.protocol)
     this.#socket = socket
     this.#limits = { ...DEFAULT_LIMITS, ...options.limits }
     socket.onmessage = (event) => this.#whenAttached(() => this.#received(event.data))
