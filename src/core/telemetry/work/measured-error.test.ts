@@ -1,7 +1,50 @@
+import { execFileSync, execSync } from 'node:child_process'
 import { expect, it } from 'vitest'
 import { measuredError } from './measured-error.ts'
 
 const KEY = 'Zq81xLr0TtV3bNw7'
+
+it.each([
+  ['Command failed: PGPASSWORD=secret dump\nsecret\n', 'Command failed: …'],
+  ["step 'dump' failed: Command failed: dump -psecret", "step 'dump' failed: Command failed: …"],
+  ['Command failed with exit code 2: dump secret\n\nsecret', 'Command failed with exit code 2: …'],
+  ['Command failed with ENOENT: dump secret', 'Command failed with ENOENT: …'],
+  [
+    'Command was killed with SIGTERM (Termination): a secret',
+    'Command was killed with SIGTERM (Termination): …',
+  ],
+  ['Command timed out after 5 milliseconds: a secret', 'Command timed out after 5 milliseconds: …'],
+  ['Command was canceled: a secret', 'Command was canceled: …'],
+  [
+    "Command's stdout was larger than 1 characters: secret",
+    "Command's stdout was larger than 1 characters: …",
+  ],
+  ['spawn dump --password=secret ENOENT', 'spawn … ENOENT'],
+  ['spawn dump ENOENT', 'spawn dump ENOENT'],
+  [
+    'Bearer secret\n is not a legal HTTP header value',
+    'Bearer …\n is not a legal HTTP header value',
+  ],
+  [
+    "header 'authorization: bearer a.secret=' is wrong",
+    "header 'authorization: bearer …' is wrong",
+  ],
+  ['Bearer token-secret is refused', 'Bearer … is refused'],
+  ['send a bearer token, not Bearer undefined', 'send a bearer token, not Bearer undefined'],
+])('leaves of "%s" only "%s"', (text, form) => {
+  expect([measuredError(text, 200), measuredError(form, 200)]).toEqual([form, form])
+})
+
+it.each([
+  () => execSync('SECRET=1 echo SECRET >&2; false', { stdio: 'pipe' }),
+  () => execFileSync('false', ['SECRET']),
+  () => execFileSync('false --key=SECRET'),
+])('keeps no command line and no output of a real child (case %#)', (fail) => {
+  expect(fail).toThrow('SECRET')
+  expect(fail).toThrow(
+    expect.toSatisfy((error) => !measuredError(String(error), 200).includes('SECRET')),
+  )
+})
 
 it.each([
   [`Failed to parse URL from undefined/hooks/secret`, 'Failed to parse URL from undefined/…'],

@@ -1,7 +1,8 @@
 /**
  * The default form of an error's text, which logs and measurements keep. They reach dashboards,
  * alerts and models, so the text loses the parts in which Node.js and HTTP clients quote URLs,
- * headers, bodies and arguments, and those in which databases and validators quote values. The
+ * headers, bodies and arguments, and those in which databases and validators quote values. It
+ * also loses the command line and the output of a failed child process, and bearer tokens. The
  * caller of a function, and the record of a job, get the whole error.
  */
 import { copiedText, withoutRandomTokens } from '../../base/index.ts'
@@ -39,8 +40,24 @@ const RECEIVED = /(?<=\.) Received (?!undefined|null).*/s
 /** A parser quotes the whole text that it refuses, which may have no scheme and may have spaces. */
 const REFUSED_URL = /(?<=Failed to parse URL from |Invalid URL: ).+/s
 
+/**
+ * Node.js, execa and nano-spawn say how a child process has ended, and then quote its command line
+ * and its output. Even the first word of a command may be a secret, as in `PGPASSWORD=…`.
+ */
+const FAILED_COMMAND =
+  /\b(Command(?: failed(?: with (?:exit code -?\d+|[A-Z]\w*))?| timed out after [\d.]+ milliseconds| was (?:killed|terminated|forcefully terminated|(?:gracefully )?canceled)|'s \S{1,20} was larger than)[^:\n]{0,120}: ).*/s
+/** A command line that is passed in place of a program's name is quoted whole. */
+const FAILED_SPAWN = /\b(spawn(?:Sync)? )(?=\S+ .+ E[A-Z0-9]{3,}\b).+( E[A-Z0-9]{3,}\b)/s
+/** In prose, the word is followed by one of these. */
+const BEARER_VALUE =
+  /\b(Bearer(?:\s|\\[nrt]|%20)+["'`]?)(?!(?:tokens?|auth\w*|scheme|headers?|prefix|credentials?|undefined|null)(?![\w=~+/-]|\.\w)|realm=|error=|[<…])[^\s"'`]+/gi
+
 export function measuredError(text: string, charactersMax: number): string {
-  const read = text.slice(0, READ_CHARACTERS_MAX)
+  const read = text
+    .slice(0, READ_CHARACTERS_MAX)
+    .replace(FAILED_COMMAND, `$1${BLANK}`)
+    .replace(FAILED_SPAWN, `$1${BLANK}$2`)
+    .replace(BEARER_VALUE, `$1${BLANK}`)
   return copiedText(withoutQuotedValues(withoutRequests(read)), charactersMax)
 }
 

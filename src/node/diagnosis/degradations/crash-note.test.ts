@@ -13,11 +13,17 @@ afterAll(() => rmSync(folder, { recursive: true }))
 function exitCodeOf(code: string): number | null {
   const program = `
     import { leaveCrashNote } from ${JSON.stringify(new URL('crash-note.ts', import.meta.url))}
+    import { REDACTED } from ${JSON.stringify(new URL('../../../core/telemetry/index.ts', import.meta.url))}
     const timers = { after: (ms, run) => (setImmediate(run), () => {}) }
-    leaveCrashNote(${JSON.stringify(database)}, { clock: { wall: () => 7 }, timers })
+    leaveCrashNote(${JSON.stringify(database)}, { clock: { wall: () => 7 }, timers }, REDACTED)
     ${code}`
   return spawnSync(process.execPath, ['--input-type=module', '-e', program]).status
 }
+
+it('keeps only the form of the error', () => {
+  expect(exitCodeOf(`throw new Error('ada@example.org has no account')`)).toBe(1)
+  expect(takeCrashNote(database)?.error).toBe('Error: … has no account')
+})
 
 it('tells the next process once which error ended this one', () => {
   expect(exitCodeOf(`Promise.reject(new RangeError('no rates'))`)).toBe(1)

@@ -3,10 +3,11 @@
  * crashing, but only the node itself can say why.
  *
  * A dying process has no further turn of the event loop, so it cannot use its links or its storage.
- * It writes a small file beside its database instead.
+ * It writes a small file beside its database instead. The note ends up in problems and alerts, so
+ * it has only the form of the error.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { type Cancel, type Env, onProcessEnd } from '../../../core/base/index.ts'
+import { type Cancel, type Env, type ErrorForms, onProcessEnd } from '../../../core/base/index.ts'
 import { factsOf } from '../../../core/telemetry/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
 import type { ProcessCrash } from '../../../observe/diagnosis/index.ts'
@@ -33,12 +34,17 @@ export function takeCrashNote(databasePath: string): ProcessCrash | undefined {
  * Leaves a note if an uncaught error or an unhandled rejection ends the process. The application's
  * own handler may keep the process alive, so the note is removed again if the node goes on.
  */
-export function leaveCrashNote(databasePath: string, { clock, timers }: Env): Cancel {
+export function leaveCrashNote(
+  databasePath: string,
+  { clock, timers }: Env,
+  forms: ErrorForms,
+): Cancel {
   let cancelRemoval: Cancel | undefined
   function write(error: unknown): void {
     if (cancelRemoval !== undefined) return
     try {
-      const note = { at: clock.wall(), error: errorLine(error).slice(0, ERROR_CHARACTERS_MAX) }
+      const form = forms.text(errorLine(error), error)
+      const note = { at: clock.wall(), error: form.slice(0, ERROR_CHARACTERS_MAX) }
       writeFileSync(noteBeside(databasePath), JSON.stringify(note), { mode: 0o600 })
       cancelRemoval = timers.after(SURVIVED_MS, remove)
     } catch {

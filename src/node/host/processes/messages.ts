@@ -112,7 +112,7 @@ export type ToSupervisor =
   /** The process has drained, and is about to stop its node while the others go on. */
   | { readonly mpreg: 'closing' }
   | { readonly mpreg: 'claim'; readonly key: string; readonly dueMs: number }
-  | { readonly mpreg: 'failing'; readonly reason: string }
+  | { readonly mpreg: 'failing'; readonly reason: string; readonly isUncaught?: boolean }
 
 export type ToProcess =
   | { readonly mpreg: 'assigned'; readonly assignment: Assignment; readonly report: MachineReport }

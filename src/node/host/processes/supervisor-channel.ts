@@ -44,7 +44,7 @@ export class SupervisorChannel {
       for (const settle of this.#claims.splice(0)) settle(true)
       onStop()
     })
-    onProcessEnd('uncaughtExceptionMonitor', (error) => this.failing(error))
+    onProcessEnd('uncaughtExceptionMonitor', (error) => this.failing(error, { isUncaught: true }))
   }
 
   /** The latest report from the supervisor. */
@@ -93,10 +93,10 @@ export class SupervisorChannel {
   }
 
   /** Tells the supervisor why this process is about to exit. */
-  failing(error: unknown): void {
+  failing(error: unknown, { isUncaught = false } = {}): void {
     const text = error instanceof Error ? error.message : String(error)
     const [line = ''] = text.slice(0, REASON_CHARACTERS_MAX).split('\n')
-    this.send({ mpreg: 'failing', reason: line })
+    this.send({ mpreg: 'failing', reason: line, isUncaught })
   }
 
   send(message: ToSupervisor): void {

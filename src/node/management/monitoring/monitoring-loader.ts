@@ -15,7 +15,7 @@ import {
   withTimeLimit,
 } from '../../../core/base/index.ts'
 import { StorageError } from '../../../core/storage/index.ts'
-import type { Log, ProcessProbe } from '../../../core/telemetry/index.ts'
+import { errorFormsOf, type Log, type ProcessProbe } from '../../../core/telemetry/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
 import type { ProcessCrash } from '../../../observe/diagnosis/index.ts'
 import type { Meters } from '../../../observe/recording/index.ts'
@@ -91,7 +91,7 @@ export class MonitoringLoader {
     const path = opened !== undefined && 'path' in opened ? opened.path : undefined
     if (path !== undefined && machine === undefined) {
       this.#crash = takeCrashNote(path)
-      this.#stopNotingCrashes = leaveCrashNote(path, env)
+      this.#stopNotingCrashes = leaveCrashNote(path, env, errorFormsOf(env.log))
     }
     const mayWait = machine === undefined && !opened?.passive
     const lasting = opened?.cluster ?? opened

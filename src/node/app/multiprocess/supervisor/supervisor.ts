@@ -8,7 +8,9 @@
  * A stuck process is reported but not killed, because it may be in a long computation or paused in
  * a debugger.
  */
+
 import type { Env, LogScope } from '../../../../core/base/index.ts'
+import { errorFormsOf, REDACTED } from '../../../../core/telemetry/index.ts'
 import {
   HEARTBEAT_MS,
   isServing,
@@ -210,8 +212,12 @@ export class Supervisor {
           isGranted: this.#claim(child, message.key, message.dueMs),
         })
         break
-      case 'failing':
-        child.reason ||= message.reason
+      case 'failing': {
+        // The reason goes into logs and alerts. That of a failed start keeps its advice in any
+        // case.
+        const forms = message.isUncaught ? errorFormsOf(this.#log) : REDACTED
+        child.reason ||= message.reason && forms.text(message.reason)
+      }
     }
   }
 
