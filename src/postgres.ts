@@ -21,6 +21,7 @@ export {
   NotConnectedError,
   OperationRefusedError,
   RequestTimeoutError,
+  UserFacingError,
 } from './core/client/errors.ts'
 export { InvalidOptionError, MpregError, RpcError, SchemaError } from './core/wire/browser.ts'
 export type { ServerMethods } from './jobs/api/server-methods.ts'

@@ -110,22 +110,13 @@ async function reply(
 ) {
   let text = ''
   const calls: ToolCall[] = []
-  for await (const part of askModel(messages, signal)) {
+  for await (const part of generate(messages, signal)) {
     if (typeof part === 'string') {
       text += part
       await output?.write(part)
     } else calls.push(part)
   }
   return { text, calls }
-}
-
-/** The user can read a step's error message, so the provider's text goes into the cause. */
-async function* askModel(messages: readonly Message[], signal: AbortSignal) {
-  try {
-    yield* generate(messages, signal)
-  } catch (cause) {
-    throw new Error('the model failed', { cause })
-  }
 }
 
 async function historyOf(user: string): Promise<Message[]> {

@@ -9,7 +9,7 @@ export { type AdmittedLogin, type HookAnswers, Logins } from './logins.ts'
 export type { NodeUsers, UserConnection } from './node-users.ts'
 export { isOwnPage, mayUseCookies } from './presented-login.ts'
 export { loginOf, UserAccess } from './user-access.ts'
-export type { UserErrors } from './user-errors.ts'
+export type { UserErrors, UserRequest } from './user-errors.ts'
 export { endsLogin, type KeptOrder } from './user-orders.ts'
 export {
   type FollowedJob,

@@ -5,11 +5,11 @@
 import { describeThrown } from '../../core/base/index.ts'
 
 /** The codes of Node.js for a connection that has failed. Wrappers often keep only the message. */
-export const NETWORK_CODE =
+const NETWORK_CODE =
   /\bE(?:CONN(?:REFUSED|RESET|ABORTED)|TIMEDOUT|NOTFOUND|AI_AGAIN|(?:HOST|NET)(?:UNREACH|DOWN)|PIPE|ADDRNOTAVAIL|MFILE)\b/
 
 /** The names of the errors of database drivers. `pg` names its errors "error". */
-export const DRIVER_NAME =
+const DRIVER_NAME =
   /^(?:error|(?:Database|NeonDb|Postgres|Libsql|Sqlite|Reply|Simple|MaxRetriesPerRequest)Error|ErrorReply|Prisma\w+|Mongo\w+|Sequelize\w+|Knex\w+|(?:QueryFailed|DrizzleQuery)Error)$/
 
 /** A driver also throws if the token is malformed or matches no row, and that means no. */

@@ -146,6 +146,27 @@ export class NonRetryableError extends MpregError {
   readonly code = 'non_retryable'
 }
 
+/**
+ * An error whose message the application's users may read. They get a fixed sentence in place of
+ * any other error, except an `RpcError` with a code of your own. It ends a job, a step or the
+ * answer of a chat without a retry. The caller of a function gets it as an `RpcError` with the code
+ * 400.
+ */
+export class UserFacingError extends NonRetryableError {
+  override readonly name: string = 'UserFacingError'
+  /** The stored copy of an error has no class, so it is recognised by this. */
+  readonly details = { isUserFacing: true }
+}
+
+/**
+ * A function, a job or a run has produced a result that does not fit its contract. The result was
+ * neither sent nor stored, and the job or the run is not retried.
+ */
+export class ResultSchemaError extends MpregError {
+  override readonly name = 'ResultSchemaError'
+  readonly code = 'result_mismatch'
+}
+
 /** The node does not support the `waitFor` option. The function has not run. */
 export class WaitUnsupportedError extends MpregError {
   override readonly name = 'WaitUnsupportedError'

@@ -141,6 +141,10 @@ export interface CalledFunction {
  */
 export interface EncodingCall extends Call {
   encodeValue?: (value: unknown) => unknown
+  /** Prepares a yielded value for a caller that is not streaming. It may return a promise. */
+  stripPart?: (part: unknown) => unknown
+  /** It is set if a generator has returned nothing, so that only its parts make up its result. */
+  hasOnlyParts?: boolean
 }
 
 /**

@@ -97,6 +97,7 @@ export {
 } from './rpc/remote-failure.ts'
 export { type CommandInit, encodeRpcRequest, type RequestInit } from './rpc/rpc-client.ts'
 export { withTraceKey } from './rpc/trace-key-member.ts'
+export { isUserFacing } from './rpc/user-messages.ts'
 export { type Conforming, conformReceived, SchemaError, type SchemaIssue } from './schema-error.ts'
 export {
   CONSUMER_STOPPED,

@@ -122,5 +122,8 @@ export function isCredentialRefusal(message: string): boolean {
 /** The reason with which the calls of a closed connection are aborted. */
 export const CALLER_DISCONNECTED = 'the caller disconnected'
 
+/** The reason with which a node cancels a run at its deadline. Clients recognise this text. */
+export const RUN_TIMED_OUT = 'it has not ended within its timeoutMs'
+
 /** The error of a run begins like this if a step has caused it. */
 export const FAILED_STEP = /^step '([^']{1,200})' failed: /

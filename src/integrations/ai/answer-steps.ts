@@ -10,7 +10,7 @@
  */
 import type { UIMessage, UIMessageChunk } from 'ai'
 import type { RunContext, Step, StepOptions } from '../../client.ts'
-import { unlessAborted } from '../../core/base/index.ts'
+import { type LogScope, loggedMessage, unlessAborted } from '../../core/base/index.ts'
 import { restoredError, type StoredError, storedError } from '../../core/wire/index.ts'
 import { encodeChunk } from '../ai-client/index.ts'
 import { checkAnswerOptions } from './answer-options.ts'
@@ -26,7 +26,7 @@ import { modelFailure, optionsFailure } from './provider-errors.ts'
 import { changedError, type SdkLoop, type ToolRequest } from './sdk-loop.ts'
 import { type StoredValue, StoredValues } from './stored-values.ts'
 import { type AnswerTimeLimits, splitTimeout, TimedRun } from './time-limits.ts'
-import type { ToolOutcome } from './tool-outcome.ts'
+import { hiddenErrorOf, type ToolOutcome } from './tool-outcome.ts'
 
 /** An answer that has ended early is saved after this time, even if a callback has not returned. */
 const REPORT_MS = 10_000
@@ -39,6 +39,7 @@ export interface AnswerSource extends AnswerOpener {
 
 export interface AnswerDeps {
   readonly answers: OpenAnswers
+  readonly log: LogScope
   readonly options: ChatOptions
 }
 
@@ -98,6 +99,7 @@ export class AnswerSteps {
   readonly #source: AnswerSource
   readonly #answers: OpenAnswers
   readonly #options: ChatOptions
+  readonly #log: LogScope
   readonly #values: StoredValues
   /** The results of the steps that have ended, in their order. */
   readonly #phases: (ModelPhase | ToolsPhase)[] = []
@@ -108,11 +110,12 @@ export class AnswerSteps {
   /** The error of the latest attempt. A failed step has only a copy, without the class. */
   #thrown: unknown
 
-  constructor({ answers, options }: AnswerDeps, run: RunContext, source: AnswerSource) {
+  constructor({ answers, log, options }: AnswerDeps, run: RunContext, source: AnswerSource) {
     this.#run = new TimedRun(run)
     this.#source = source
     this.#answers = answers
     this.#options = options
+    this.#log = log
     this.#values = new StoredValues(this.#run)
   }
 
@@ -303,7 +306,13 @@ export class AnswerSteps {
       const name = nameOf(request)
       const execute = async () => {
         open.shown.add(name)
-        return this.#values.put(await request.execute())
+        const outcome = await request.execute()
+        const hidden = hiddenErrorOf(outcome)
+        if (hidden !== undefined)
+          this.#log.warn(
+            `tool '${request.toolName}' of run ${this.#source.runId} failed: ${loggedMessage(this.#log, hidden.cause)}`,
+          )
+        return this.#values.put(outcome)
       }
       const stored = await this.#toolStep(open, name, execute)
       outcomes[name] = stored

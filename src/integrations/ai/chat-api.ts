@@ -30,11 +30,6 @@ export interface ChatOptions<Tools extends ToolSet = ToolSet> {
   readonly name?: string | undefined
   /** The `retries`, `timeoutMs` and `limit` of each call of the model. */
   readonly modelSteps?: StepOptions | undefined
-  /**
-   * If true, the `body` of a request reaches the store only if its answer has to be continued. By
-   * default, it is saved with the question.
-   */
-  readonly saveBodyLate?: boolean | undefined
   /** How many answers this node writes at the same time. The default is 200. */
   readonly concurrency?: number | undefined
   /** The options of the workflow's queue, such as `maxOpenPerKey`. */
@@ -186,7 +181,7 @@ export interface StoredChat {
   readonly runId?: string | undefined
   /** It is true until that answer has been added to the messages. */
   readonly isAnswering?: boolean | undefined
-  /** The `body` of the latest request, for as long as its answer can be continued. */
+  /** A stored chat may have the `body` of a request. It is removed at the end of that answer. */
   readonly body?:
     | {
         readonly value: unknown
@@ -195,9 +190,15 @@ export interface StoredChat {
         readonly answerId: string
       }
     | undefined
-  /** With `saveBodyLate`, this is set while the `body` is only in the input of its run. */
+  /** It says which run has the `body` of the latest answer, while that answer can be continued. */
   readonly bodyInRun?:
-    | { readonly userId: string; readonly runId: string; readonly answerId: string }
+    | {
+        readonly userId: string
+        readonly runId: string
+        readonly answerId: string
+        /** The earlier run that has the body, if the run `runId` has inherited it. */
+        readonly heldBy?: string
+      }
     | undefined
   /** How the answers to the questions of `ask` have ended, by the ids of their messages. */
   readonly endings?: Readonly<Record<string, 'completed' | 'failed' | 'stopped'>> | undefined

@@ -3,7 +3,7 @@
  * runs of one chat share a `replaceKey`, so only one of them writes to the store at a time.
  */
 import type { UIMessage } from 'ai'
-import { NonRetryableError, type RunContext, type Step } from '../../client.ts'
+import { NonRetryableError, type RunContext, type Step, UserFacingError } from '../../client.ts'
 import { RpcError } from '../../core/wire/index.ts'
 import type { ChatRequest } from '../ai-client/index.ts'
 import {
@@ -22,13 +22,13 @@ import type {
   StoredChat,
 } from './chat-api.ts'
 import { applyRequest, parseRequest } from './chat-request.ts'
-import { ASKED_PREFIX, type Chats, type RunInput } from './chats.ts'
+import { ASKED_PREFIX, type Chats, type KeptBody, type RunInput, SAVE_STEP } from './chats.ts'
 import type { EarlyEnd } from './open-answer.ts'
 import type { OpenAnswers } from './open-answers.ts'
 import { isForBrowser } from './prompt.ts'
-import { RequestBody, withoutBody } from './request-body.ts'
+import { userFacingMessage } from './provider-errors.ts'
+import { lostBody, RequestBody, withoutBody } from './request-body.ts'
 import type { EmptyAnswerWarning } from './time-limits.ts'
-import { userFacingMessage } from './user-facing-error.ts'
 
 export interface ChatRunDeps extends AnswerDeps {
   readonly chats: Chats
@@ -37,7 +37,7 @@ export interface ChatRunDeps extends AnswerDeps {
 
 type Beginning = AnswerBeginning | 'refused'
 
-const FAILED = 'the answer failed, and the log of the server says why'
+const FAILED = 'the answer of the chat failed'
 /** The store gets about a minute to come back. */
 const STORE_STEPS = { retries: 6 }
 const EXPLAIN_STEP = { retries: 0, timeoutMs: 10_000 }
@@ -63,7 +63,7 @@ export class ChatRun implements AnswerSource {
   #explanation: string | undefined
 
   constructor(
-    { answers, chats, emptyAnswer, options }: ChatRunDeps,
+    { answers, chats, emptyAnswer, log, options }: ChatRunDeps,
     run: RunContext,
     input: RunInput,
   ) {
@@ -71,15 +71,15 @@ export class ChatRun implements AnswerSource {
     this.runId = run.id
     this.answerId = input.answerId
     this.#answers = answers
-    this.#steps = new AnswerSteps({ answers, options }, run, this)
+    this.#steps = new AnswerSteps({ answers, log, options }, run, this)
     this.#chats = chats
     this.#options = options
     this.#run = run
     this.#input = input
     this.#request = JSON.parse(input.request)
     this.#key = { userId: run.user.id, chatId: this.#request.chatId }
-    const origin = { input, request: this.#request, runId: run.id, userId: this.#userId }
-    this.#body = new RequestBody(chats, { ...origin, isSavedLate: options.saveBodyLate === true })
+    const origin = { request: this.#request, runId: run.id, userId: this.#userId }
+    this.#body = new RequestBody(chats, origin)
     this.#emptyAnswer = emptyAnswer
   }
 
@@ -88,8 +88,9 @@ export class ChatRun implements AnswerSource {
       await this.#answerAndSave()
     } catch (cause) {
       if ((cause as Error).name === 'CancelledError') throw cause
-      // The user can read this message, but not its cause, which may name a key or an account.
-      throw new Error(this.#explanation ?? FAILED, { cause })
+      // The user never reads the cause, which may name a key or an account.
+      if (this.#explanation === undefined) throw new Error(FAILED, { cause })
+      throw new UserFacingError(this.#explanation, { cause })
     }
   }
 
@@ -150,7 +151,7 @@ export class ChatRun implements AnswerSource {
         }
         if (early?.is === 'failed')
           this.#explanation = userFacingMessage(failure) ?? (await this.#explain(run, early.cause))
-        if (isAccepted) await run.step('save', () => this.#saveAnswer(early), STORE_STEPS)
+        if (isAccepted) await run.step(SAVE_STEP, () => this.#saveAnswer(early), STORE_STEPS)
       })
     }
   }
@@ -194,6 +195,7 @@ export class ChatRun implements AnswerSource {
     let { messages } = stored
     if (stored.runId !== runId || !stored.isAnswering) {
       const { failure: _, ...chat } = withoutBody(await this.#chats.withAnswer(stored))
+      if (await this.#body.isLost(stored)) return this.#refuse(step, lostBody())
       const { tools = {} } = this.#request.replies?.length
         ? await this.#steps.answerOptions(step)
         : {}
@@ -202,10 +204,7 @@ export class ChatRun implements AnswerSource {
         messages = applyRequest(chat, request, (call) => isForBrowser(call, tools))
       } catch (error) {
         if (!(error instanceof RpcError)) throw error
-        await writeChunk(step, { type: 'error', errorText: error.message })
-        if (typeof this.#options.answer === 'function')
-          this.#answers.close(this, { is: 'failed', cause: error })
-        return 'refused'
+        return this.#refuse(step, error)
       }
       const answerId = lastAnswerId(messages) ?? this.answerId
       await this.#chats.save(this.#key, {
@@ -213,7 +212,7 @@ export class ChatRun implements AnswerSource {
         messages,
         runId,
         isAnswering: true,
-        ...(await this.#body.fieldsAtStart(stored, answerId)),
+        ...this.#body.fieldsAtStart(stored, answerId),
         ...(chat.endings && { endings: endingsOf(messages.slice(0, -1), chat) }),
       })
     }
@@ -223,21 +222,29 @@ export class ChatRun implements AnswerSource {
     return continued === undefined ? 'asked' : 'continued'
   }
 
-  async #saveAnswer(end: EarlyEnd | undefined): Promise<void> {
+  async #refuse(step: Step, error: RpcError): Promise<'refused'> {
+    await writeChunk(step, { type: 'error', errorText: error.message })
+    if (typeof this.#options.answer === 'function')
+      this.#answers.close(this, { is: 'failed', cause: error })
+    return 'refused'
+  }
+
+  async #saveAnswer(end: EarlyEnd | undefined): Promise<KeptBody | undefined> {
     const { runId } = this
-    const chat = await this.#chats.load(this.#key)
+    let chat = await this.#chats.load(this.#key)
     if (chat.runId === runId && chat.isAnswering) {
       const answered = await this.#chats.withAnswer(chat)
       const id = lastAnswerId(answered.messages) ?? ''
       const endings: StoredChat['endings'] = { ...chat.endings, [id]: end?.is ?? 'completed' }
       if (this.#steps.hasStepTimedOut && !hasText(answered.messages.at(-1)))
         this.#emptyAnswer.logOnce()
-      await this.#chats.save(this.#key, {
+      chat = {
         ...withoutBody(answered),
         ...(id.startsWith(ASKED_PREFIX) && { endings }),
         ...this.#body.fieldsAtEnd(answered, end),
         ...(this.#explanation && { failure: { runId, message: this.#explanation } }),
-      })
+      }
+      await this.#chats.save(this.#key, chat)
     } else if (
       chat.messages.length > 0 &&
       (chat.runId === undefined || chat.isAnswering === undefined)
@@ -245,6 +252,7 @@ export class ChatRun implements AnswerSource {
       throw new NonRetryableError(
         'the store has returned a chat without its runId or isAnswering: store the whole value that save is given',
       )
+    return this.#body.keptFor(chat)
   }
 }
 

@@ -27,6 +27,13 @@ export interface RunInput {
   readonly answerId: string
 }
 
+/** The result of a run's last step, if its answer can be continued. */
+export interface KeptBody {
+  readonly body: unknown
+}
+
+export const SAVE_STEP = 'save'
+
 /** The id of an answer to `ask` is this prefix and the id of its question. */
 export const ASKED_PREFIX = 'answer-to-'
 
@@ -88,13 +95,19 @@ export class Chats {
     return json === undefined ? undefined : JSON.parse(json)
   }
 
-  /** Returns the `body` of a run's request, for as long as the queue has the whole input. */
-  async bodyOf(runId: string): Promise<unknown> {
+  /** Returns the `body` of a run's request, or undefined if the run is gone or has not kept it. */
+  async bodyOf(runId: string): Promise<KeptBody | undefined> {
     const details = await this.#node.jobs.details(this.#runOf(runId).queue, runId)
-    const kept = details?.kept_input
+    if (!details) return undefined
+    const kept = details.kept_input
     const input: RunInput | undefined =
-      details?.payload ?? (kept?.is_cut === false ? JSON.parse(kept.json) : undefined)
-    return input && JSON.parse(input.request).body
+      details.payload ?? (kept?.is_cut === false ? JSON.parse(kept.json) : undefined)
+    if (input) return { body: JSON.parse(input.request).body }
+    // The details of a run leave out the large results of its steps.
+    const { exportRun } = await import('../../jobs/replay/index.ts')
+    const run = await exportRun(this.#node, this.#workflow, runId)
+    const saved = run?.records.findLast(({ name, result }) => name === SAVE_STEP && result)
+    return saved?.result as KeptBody | undefined
   }
 
   /** Returns whether a run has stored the step of an approval, of a tool or of a model call. */

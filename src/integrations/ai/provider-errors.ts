@@ -1,18 +1,17 @@
 /** Decides what follows from the errors of the AI SDK and its providers. */
 import { NonRetryableError } from '../../client.ts'
-import { RpcError, retryAfterMs } from '../../core/wire/browser.ts'
+import { isUserFacing, RpcError, retryAfterMs } from '../../core/wire/browser.ts'
 import type { ChatOptions } from './chat-api.ts'
-import { userFacingMessage } from './user-facing-error.ts'
 
 /** These errors are raised before a request is sent, and another attempt would raise them again. */
 const MISTAKES =
   /^AI_(?:InvalidArgument|InvalidPrompt|LoadAPIKey|LoadSetting|MessageConversion|MissingToolResults|NoSuchModel|UnsupportedFunctionality)Error$/
-const OF_PROVIDER = /^(?:AI_(?:APICall|Retry|StreamProvider|LoadAPIKey)Error|Gateway\w*Error)$/
 /** An error inside a stream has no headers, so OpenAI and Azure name the wait in its message. */
 const WAIT_IN_MESSAGE = /(?:try again in|retry after) (?:(\d{1,3})m)?([\d.]{1,12}) ?(ms|s)/i
 /** An `RpcError` with one of these codes says that the request itself is refused. */
 const REFUSALS = [400, 401, 402, 403, 404]
 const MODEL_FAILED = 'the model call failed'
+const CAUSES_MAX = 10
 
 interface ProviderError {
   readonly name?: string
@@ -69,7 +68,12 @@ function askedWaitMs(error: unknown): number | undefined {
   return 60_000 * Number(minutes) + Number(amount) * (unit === 'ms' ? 1 : 1_000) || undefined
 }
 
-/** Whether the message of an error is the provider's, and so may name a key or an account. */
-export function isProviderError(error: unknown): boolean {
-  return error instanceof Error && OF_PROVIDER.test(error.name)
+/** Returns the message of the first `UserFacingError` among an error and its causes. */
+export function userFacingMessage(thrown: unknown): string | undefined {
+  let error = Object(thrown)
+  for (let left = CAUSES_MAX; left > 0; left--) {
+    if (isUserFacing(error)) return error.message
+    error = Object(error.cause)
+  }
+  return undefined
 }

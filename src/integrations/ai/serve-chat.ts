@@ -48,8 +48,6 @@ function serve(node: Node, options: ChatOptions): ChatWorker {
     throw new InvalidOptionError(
       'the option tags of serveChat must be a function, as in (user) => ({ customer: user.id })',
     )
-  if (options.saveBodyLate !== undefined && typeof options.saveBodyLate !== 'boolean')
-    throw new InvalidOptionError('the option saveBodyLate of serveChat must be true or false')
   const chats = new Chats(store, node, name)
   const service = new ChatService(node, name, chats, options)
   const { cleanUps, log } = lifecycleOf(node)
@@ -64,7 +62,7 @@ function serve(node: Node, options: ChatOptions): ChatWorker {
   }
   for (const [action, target] of Object.entries(functions))
     node.register(`${name}.${action}`, target, { withCall: true })
-  const deps = { answers, chats, emptyAnswer: new EmptyAnswerWarning(log, name), options }
+  const deps = { answers, chats, emptyAnswer: new EmptyAnswerWarning(log, name), log, options }
   const worker = node.workflow(
     name,
     (run, input: RunInput) => new ChatRun(deps, run, input).execute(),

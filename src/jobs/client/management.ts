@@ -5,7 +5,6 @@
 import { defined, snakeCased } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
-import { stripScheduled } from '../../core/client/contract/scheduled-payload.ts'
 import { copyValue, InvalidOptionError } from '../../core/wire/browser.ts'
 import type {
   ListedQueueMessage,
@@ -128,7 +127,7 @@ function sources(
         topic,
         time_zone: timeZone,
         payload: checks
-          ? await stripScheduled(checks, queue_name, schedule_name, payload)
+          ? await checks.sending(queue_name, payload ?? null, (kept) => kept)
           : payload,
         options: snakeCased(ofMessage),
       })

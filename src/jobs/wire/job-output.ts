@@ -2,7 +2,7 @@
  * The output of a job is a log of chunks, which its attempts write and its readers follow.
  * src/jobs/README.md describes the protocol.
  */
-import type { JobState } from './jobs.ts'
+import type { JobReport } from './jobs.ts'
 
 /** The most characters that one chunk has as JSON. */
 export const OUTPUT_CHUNK_CHARACTERS_MAX = 100_000
@@ -56,7 +56,7 @@ export interface OutputPage {
   readonly after: number
   readonly revision: number
   /** It is set once the job has ended and the reader has all chunks. */
-  readonly end: { readonly state: JobState; readonly error: string | null } | null
+  readonly end: Pick<JobReport, 'error' | 'state' | 'trace_id' | 'user_error'> | null
 }
 
 /** Returns the page for a job that does not exist, or that the reader may not know of. */

@@ -37,8 +37,7 @@ export interface CancelRequest {
 
 /** The `timeoutMs` of a run. A sender passes it as the option `run_timeout_ms`. */
 export const RUN_TIMEOUT_HEADER = 'x-mpreg-run-timeout'
-/** The reason with which a node cancels a run at its deadline. Clients recognise this text. */
-export const RUN_TIMED_OUT = 'it has not ended within its timeoutMs'
+export { RUN_TIMED_OUT } from '../../core/wire/fixed-texts.ts'
 
 /** The most characters that the checkpoint of a step has as JSON. */
 export const CHECKPOINT_CHARACTERS_MAX = 64_000

@@ -132,6 +132,8 @@ export interface JobReport<Result = RawJson | null> {
    * application's users do not get it.
    */
   readonly error_details?: StoredError
+  /** The message of a failed job's error, if the application has written it for its users. */
+  readonly user_error?: string
   /** The trace of a failed job, if its sender has given it one. */
   readonly trace_id?: string
   /** Set if the node cannot decrypt the report, and says why. The job then seems to be waiting. */

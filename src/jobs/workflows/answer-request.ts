@@ -9,6 +9,7 @@ import {
 } from '../../core/base/index.ts'
 import { checkCallback, checkName } from '../../core/client/check-options.ts'
 import { requestSchemas } from '../../core/client/contract/run-requests.ts'
+import { ResultSchemaError } from '../../core/client/errors.ts'
 import { copyValue, InvalidOptionError, workflowQueue } from '../../core/wire/browser.ts'
 import { REQUEST_NAME_CHARACTERS_MAX, type StepKind } from '../wire/browser.ts'
 import type { Execution } from './execution.ts'
@@ -17,7 +18,7 @@ import { outerAttemptOf } from './outer-attempt.ts'
 import { AnswerStep, decline, RequestStep } from './request-step.ts'
 import { storedResult } from './stored-result.ts'
 import type { AnswerOptions } from './workflow-api.ts'
-import { isCancellation } from './workflow-errors.ts'
+import { isCancellation, WorkflowDefinitionError } from './workflow-errors.ts'
 
 type Begin = (
   name: string,
@@ -44,12 +45,23 @@ export function answerRequest(
 
   async function respond(input: unknown): Promise<unknown> {
     const value = await onceResolved(handle(input), copyValue)
-    const leaving = schema
-      ? checks?.leaving(schema, value)
-      : (checks?.encodeFor(workflowQueue(deps.workflow), value) ?? value)
-    const json = isThenable(leaving) ? await leaving : leaving
+    let json: unknown
+    let mismatch: ResultSchemaError | undefined
+    try {
+      const leaving = schema
+        ? checks?.leaving(schema, value, `the answer to request '${request}'`)
+        : (checks?.encodeFor(workflowQueue(deps.workflow), value) ?? value)
+      json = isThenable(leaving) ? await leaving : leaving
+    } catch (error) {
+      if (!(error instanceof ResultSchemaError)) throw error
+      mismatch = error
+    }
     const step = `${name} (answer)`
-    const encode = () => (value === undefined ? undefined : storedResult(step, () => json))
+    // A replay has its stored answer, so it must not fail for a schema that has changed since.
+    const encode = () => {
+      if (mismatch) throw new WorkflowDefinitionError(mismatch.message)
+      return value === undefined ? undefined : storedResult(step, () => json)
+    }
     return begin(step, 'step', (init) => new AnswerStep(init, wait?.taken, encode))
   }
 

@@ -2,7 +2,6 @@
 
 import type { Env } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
-import { stripScheduled } from '../../core/client/contract/scheduled-payload.ts'
 import { OperationRefusedError } from '../../core/client/errors.ts'
 import { copyValue, KEEP_INSTANCES, thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
 import { checkJobOptions } from '../client/check-job-options.ts'
@@ -141,7 +140,7 @@ export class ClientWorkflows implements WorkflowClient {
       schedule_name: schedule,
       cron,
       time_zone: timeZone,
-      payload: checks ? await stripScheduled(checks, queue, schedule, input) : input,
+      payload: checks ? await checks.sending(queue, input ?? null, (kept) => kept) : input,
       options: { ...messageOptionsOf(withRunTimeout(ofRun)), ...(user !== undefined && { user }) },
     }
     const answer = await ofWorkflow(name, this.#client.callWith({ kwargs }, 'queue_schedule'))

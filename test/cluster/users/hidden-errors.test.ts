@@ -1,85 +1,157 @@
-/** An error tells the application's users nothing about the server, on any way to their browser. */
-import { expect, it } from 'vitest'
-import { RpcError, type UserGrant } from '../../../src/index.ts'
+/**
+ * The application's users get only the errors that were written for them, on any way to their
+ * browser.
+ */
+import { describe, expect, it } from 'vitest'
+import {
+  NonRetryableError,
+  RpcError,
+  SchemaError,
+  UserFacingError,
+  type UserGrant,
+} from '../../../src/index.ts'
 import { collect } from '../../jobs/output/events.ts'
 import { post } from '../../node/web/web-world.ts'
-import { linked, PEER_TOKENS, startSite, tokenOf, until } from './users-world.ts'
+import { linked, listRuns, PEER_TOKENS, startSite, tokenOf, until } from './users-world.ts'
 
-const SECRET = 'connect ECONNREFUSED 10.0.0.7:5432'
-const HIDDEN = 'the server could not do this'
+const SECRET = 'the key hunter2 is refused'
+const WRITTEN = 'sold out'
+const HIDDEN = /(?:the server could not do this, and its log says why|failed) \(trace \w{32}\)/
 const ADA: UserGrant = {
   id: 'ada',
   call: ['*'],
   jobs: ['*'],
+  list: ['*'],
   publish: ['news', 'mpreg.rpc.request.#'],
   subscribe: ['mpreg.rpc.request.#'],
 }
 
-const fail = (text: string): never => {
-  throw new Error(text)
+class SoldOutError extends UserFacingError {
+  override readonly name = 'SoldOutError'
+}
+
+const FOR_SERVERS = {
+  'an Error': () => new Error(SECRET),
+  'a NonRetryableError': () => new NonRetryableError(SECRET),
+  'a text': () => SECRET,
+  'the body of an answer': () => ({ code: 402, message: SECRET }),
+  'the RpcError of another library': () =>
+    Object.assign(new Error(SECRET), { name: 'RpcError', code: 7 }),
+  'an error around one for users': () => new Error(SECRET, { cause: new UserFacingError(WRITTEN) }),
+  'a refused event': () => new SchemaError(`invalid event on a: payload: ${SECRET}`, []),
+}
+const FOR_USERS = {
+  'an RpcError': () => new RpcError({ code: 409, message: WRITTEN }),
+  'a refusal': () => new RpcError({ code: 403, message: WRITTEN }),
+  'a UserFacingError': () => new UserFacingError(WRITTEN, { cause: new Error(SECRET) }),
+  'a subclass of it': () => new SoldOutError(WRITTEN),
+}
+const THROWN: Record<string, () => unknown> = { ...FOR_SERVERS, ...FOR_USERS }
+
+const fail = (kind: unknown): never => {
+  throw THROWN[String(kind)]?.()
 }
 const seenIn = (work: Promise<unknown>): Promise<string> =>
   work.then(JSON.stringify, (error) => JSON.stringify([error.message, { ...error }, error.cause]))
 
 async function startShop() {
   const settings = { ...PEER_TOKENS, rpcErrorDetailsStack: true }
-  const gateway = { functions: ['near', 'far', 'busy'], outputs: ['orders'] }
+  const gateway = { functions: ['near', 'far'], outputs: ['orders'] }
   const site = await startSite({ gateway }, settings)
   const { node: other } = await startSite({}, { ...settings, peers: [site.node.url] })
   site.node.register('near', fail)
+  site.node.register('guarded', (_kind: string) => 1, { authorize: (_call, args) => fail(args[0]) })
   site.node.register('nested', () => site.node.call('fra'))
-  site.node.register('busy', (message: string) => {
-    throw new RpcError({ code: 503, message })
+  site.node.usePublish({
+    before: ({ text, topic }) => (topic === 'news' ? fail(JSON.parse(text).payload) : undefined),
   })
-  site.node.usePublish({ before: ({ text }) => fail(JSON.parse(text).payload) })
   other.register('far', fail)
+  other.register('parts', async function* (kind: string) {
+    yield 1
+    fail(kind)
+  })
   await linked(site.node, other)
   await other.declareQueue('orders', { maxRetries: 0 })
-  other.consume('orders', ({ payload }) => fail(String(payload)), { onError() {} })
+  other.consume('orders', ({ payload }) => fail(payload), { onError() {} })
   const steps = { retries: 0 }
-  await other.workflow('order', (run, text) => run.step('pay', () => fail(String(text)), steps), {
+  await other.workflow('order', (run, kind) => run.step('pay', () => fail(kind), steps), {
     onError() {},
   }).ready
   return { ...site, other }
 }
 
-it.each([
-  [SECRET, HIDDEN],
-  ['sold out', 'sold out'],
-])('a user who causes the error "%s" reads "%s"', async (text, shown) => {
+/** Returns what a user sees of the error on each way. */
+async function seenOf(kind: string): Promise<[way: string, seen: string][]> {
   const { host, logIn, other } = await startShop()
   const ada = await logIn(ADA)
-  const { id } = await other.submit('orders', text, { user: ADA.id })
-  const run = await other.workflows.start('order', text, { user: ADA.id })
+  const job = await other.submit('orders', kind, { user: ADA.id })
+  const later = await other.submit('orders', '', { user: ADA.id, after: [job] })
+  const run = ada.workflows.get(
+    'order',
+    (await other.workflows.start('order', kind, { user: ADA.id })).id,
+  )
   const headers = { authorization: `Bearer ${tokenOf(ADA)}` }
-  const published: unknown[] = []
-  await ada.subscribe('mpreg.rpc.request.a.error', ({ payload }) => void published.push(payload))
   const textOf = (response: Response) => response.text()
+  const ended = run.result().catch(() => {})
   const ways = {
-    near: ada.call('near', text),
-    far: ada.call('far', text),
-    followed: ada.callWith({ id: 'a' }, 'near', text),
-    published: until(() => published.length > 0).then(() => published),
-    topic: ada.publish('news', text),
-    job: ada.job('orders', id).result(),
-    output: collect(ada.job('orders', id).output()),
-    run: ada.workflows.get('order', run.id).result(),
-    gateway: post(`http://${host}/api/busy`, [text], headers).then(textOf),
-    events: fetch(`http://${host}/api/output/orders/${encodeURIComponent(id)}`, { headers }).then(
-      textOf,
-    ),
+    near: ada.call('near', kind),
+    far: ada.call('far', kind),
+    guarded: ada.call('guarded', kind),
+    stream: Array.fromAsync(ada.stream('parts', kind)),
+    followed: ada.callWith({ id: 'a' }, 'near', kind),
+    topic: ada.publish('news', kind),
+    job: ada.job('orders', job.id).result(),
+    dependent: ada.job('orders', later.id).result(),
+    output: collect(ada.job('orders', job.id).output()),
+    run: run.result(),
+    status: ended.then(() => run.status()),
+    list: ended.then(() => listRuns(ada, { workflow: 'order' })),
+    gateway: post(`http://${host}/api/far`, [kind], headers).then(textOf),
+    events: fetch(`http://${host}/api/output/orders/${encodeURIComponent(job.id)}`, {
+      headers,
+    }).then(textOf),
   }
-  const seen = await Promise.all(Object.values(ways).map(seenIn))
-  const wrong = Object.keys(ways)
-    .map((way, at) => `${way}: ${seen[at]}`)
-    .filter((line) => !line.includes(shown) || /10\.0\.0\.7|\.ts:\d|ws:\/\//.test(line))
-  expect(wrong).toEqual([])
-})
+  return Promise.all(Object.entries(ways).map(async ([way, work]) => [way, await seenIn(work)]))
+}
 
-it('a user learns nothing from a nested call, and the application still does', async () => {
-  const { logIn, node } = await startShop()
-  const ada = await logIn(ADA)
-  expect(await seenIn(ada.call('nested'))).not.toMatch(/fra|far/)
-  expect(await seenIn(node.call('nested'))).toContain('fra')
-  expect(await seenIn(node.call('far', SECRET))).toContain(SECRET)
+describe('a user', () => {
+  const LEAK = /hunter2|\.ts:\d|ws:\/\//
+
+  it.each(Object.keys(FOR_SERVERS))('gets a fixed sentence with the trace for %s', async (kind) => {
+    const isHidden = (way: string, seen: string) =>
+      // A publication has no trace.
+      (way === 'topic' ? seen.includes('its log says why') : HIDDEN.test(seen)) &&
+      !LEAK.test(seen) &&
+      !seen.includes(WRITTEN)
+    expect((await seenOf(kind)).filter(([way, seen]) => !isHidden(way, seen))).toEqual([])
+  })
+
+  it.each(Object.keys(FOR_USERS))('reads the message of %s', async (kind) => {
+    const isShown = (seen: string) => seen.includes(WRITTEN) && !LEAK.test(seen)
+    expect((await seenOf(kind)).filter(([, seen]) => !isShown(seen))).toEqual([])
+  })
+
+  it('finds no error in the topics of a request, and no reason of a cancellation', async () => {
+    const { logIn, other } = await startShop()
+    const ada = await logIn(ADA)
+    const published: unknown[] = []
+    await ada.subscribe('mpreg.rpc.request.a.error', ({ payload }) => void published.push(payload))
+    await seenIn(ada.callWith({ id: 'a' }, 'near', 'an Error'))
+    await until(() => published.length > 0)
+    const job = await other.submit('orders', '', { user: ADA.id, delaySeconds: 60 })
+    await job.cancel(SECRET)
+    const cancelled = await seenIn(ada.job('orders', job.id).result())
+    expect(cancelled).toContain('was cancelled')
+    expect(JSON.stringify(published) + cancelled).not.toMatch(LEAK)
+  })
+
+  it('learns nothing from a nested call, and the application still does', async () => {
+    const { logIn, node } = await startShop()
+    const ada = await logIn(ADA)
+    expect(await seenIn(ada.call('nested'))).not.toMatch(/fra|far/)
+    expect(await seenIn(node.call('nested'))).toContain('fra')
+    expect(await seenIn(node.call('far', 'an Error'))).toContain(SECRET)
+    const job = await node.submit('orders', 'an Error')
+    expect(await seenIn(job.result())).toContain(SECRET)
+  })
 })

@@ -65,8 +65,7 @@ it.for(Object.entries(SCHEMAS))('%s gets the same value on every path', async ([
     )
     if (path === 'schedule') await fabric.settle(client.queues.unschedule('one', 'tick'))
     const expected = await expectedOf(schema)
-    // A schedule's payload is validated only by the consumer, which makes it a dead letter.
-    expect(outcome, path).toEqual(path === 'schedule' && expected === 'refused' ? [] : expected)
+    expect(outcome, path).toEqual(expected)
   }
 })
 

@@ -30,7 +30,7 @@ describe.each(Object.entries(USERS))('a contract of %s', (_, schema) => {
     const node = fabric.node(1).untyped
     node.register('user', async () => ROW)
     node.register('users', async function* () {
-      yield { step: 1 }
+      yield 'first'
       yield ROW
     })
     await addQueue(node, 'jobs')
@@ -42,7 +42,8 @@ describe.each(Object.entries(USERS))('a contract of %s', (_, schema) => {
       for await (const part of client.stream('users')) parts.push(part)
     }
     await fabric.settle(follow())
-    expect(parts).toEqual([{ step: 1 }, USER])
+    expect(parts).toEqual(['first', USER])
+    expect(await fabric.settle(client.call('users'))).toEqual(parts)
 
     // A subscriber with the contract would hide the field, so a queue without a schema listens.
     await fabric.settle(client.declareQueue('heard'))
@@ -56,8 +57,9 @@ describe.each(Object.entries(USERS))('a contract of %s', (_, schema) => {
 
     await fabric.settle(client.send('jobs', ROW))
     const job = await fabric.settle(node.submit('jobs', ROW))
+    await fabric.settle(node.queues.sendAnywhere('jobs', ROW))
     const waiting = await fabric.settle(client.queues.peek('jobs'))
-    expect(waiting.map(({ payload }) => payload)).toEqual([USER, USER])
+    expect(waiting.map(({ payload }) => payload)).toEqual([USER, USER, USER])
     const consumer = node.consume('jobs', () => ROW)
     expect(await fabric.settle(job.result())).toEqual(USER)
     await fabric.settle(consumer.stop())

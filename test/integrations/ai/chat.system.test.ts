@@ -33,7 +33,7 @@ import { NEVER, type Reply, startProvider } from './mock-provider.ts'
 import { SECRET } from './real-model.ts'
 import { APIS, type Api } from './wire-formats.ts'
 
-const FAILED = 'the answer failed, and the log of the server says why'
+const FAILED = expect.stringMatching(/^the server could not do this, .* \(trace \w{32}\)$/)
 const INTERRUPTED = 'may have taken effect'
 const inputSchema = z.object({})
 const say = (text: string): Reply => ({ blocks: [{ text }] })
@@ -394,7 +394,7 @@ describe('tools', () => {
     await page.sendMessage({ text: 'Pay.' })
     await page.addToolApprovalResponse({ id: callsIn(page)[0]?.approval?.id ?? '', approved: true })
     await page.sendMessage()
-    expect(page.error?.message).toBe(FAILED)
+    expect(page.error?.message).toEqual(FAILED)
     await page.sendMessage()
     expect([textsOf(page.messages)[1], pay.runs.length]).toEqual(['Looking. Paid.', 1])
   })
@@ -851,7 +851,7 @@ describe('large chats', () => {
     const tools = { dump: dump.tool }
     const { page, stored } = await chatWith('chat', [use('dump'), say('Yes.')], { tools })
     await page.sendMessage({ text: 'All of it.' })
-    expect(page.error?.message).toBe(FAILED)
+    expect(page.error?.message).toEqual(FAILED)
     await page.sendMessage({ text: 'Still there?' })
     expect(textsOf((await stored())?.messages)).toEqual([
       'All of it.',
@@ -1016,7 +1016,7 @@ describe('the server', () => {
     const { node, open } = await startSite({ answer: { model }, store: { ...rows, save } })
     const page = await open()
     await page.sendMessage({ text: 'Where?' })
-    expect(page.error?.message).toBe(FAILED)
+    expect(page.error?.message).toEqual(FAILED)
     const [{ job_id: id = '' } = {}] = (await node.jobs.list('workflow.chat')).jobs
     expect(JSON.stringify(await node.jobs.details('workflow.chat', id))).toContain(
       'store the whole value',

@@ -2,6 +2,7 @@
  * Holds generated conversations twice: once with the SDK's own loop behind its own transport, and
  * once with `mpreg/ai`. Only the second has a provider that fails, and a page that is reloaded.
  */
+
 import { createOpenAI } from '@ai-sdk/openai'
 import { Chat } from '@ai-sdk/react'
 import {
@@ -24,6 +25,7 @@ import { expect } from 'vitest'
 import { z } from 'zod'
 import type { AnswerOptions } from '../../../src/ai.ts'
 import { openChat } from '../../../src/ai-client.ts'
+import { UserFacingError } from '../../../src/index.ts'
 import { asJson, openPage, type PageInit, startSite } from './chat-site.ts'
 import { type Reply, type Script, startProvider } from './mock-provider.ts'
 import { APIS, type Block } from './wire-formats.ts'
@@ -137,9 +139,7 @@ export function toolsFor(script: Script, log: { push(line: string): unknown }): 
       toModelOutput: ({ output }) => ({ type: 'text', value: `order ${output.order} is shipped` }),
     }),
     fail: tool(
-      logged(
-        (order): Promise<string> => Promise.reject(order % 2 ? new TypeError('closed') : { order }),
-      ),
+      logged((order): Promise<string> => Promise.reject(new UserFacingError(`${order} is closed`))),
     ),
     count: tool(
       logged(async function* (order) {

@@ -9,6 +9,7 @@ import {
   type AnswerTurn,
   type ChatOptions,
   type ChatWriter,
+  type StoredChat,
   serveChat,
   UserFacingError,
 } from '../../../src/ai.ts'
@@ -343,7 +344,7 @@ describe('an error for the user', () => {
     expect(shown).toEqual([
       [NO_CREDITS, NO_CREDITS],
       ['Begin a new chat.', 'Begin a new chat.'],
-      [expect.stringMatching(/log of the server/), undefined],
+      [expect.stringMatching(/its log says why/), undefined],
     ])
   })
 })
@@ -366,17 +367,35 @@ it('keeps the body through approvals and reloads, and forgets it with the end of
   expect(bodies).toEqual(['large', 'large', 'other', 'other', undefined])
 })
 
-it('saves the body with the question by default', async () => {
-  const { page, stored } = await chatWith([{ ...say('Well'), until: NEVER }])
-  void page.sendMessage({ text: 'Where?' }, { body: { model: 'large' } })
-  await expect.poll(() => textsOf(page.messages)).toContain('Well')
-  expect(await stored()).toMatchObject({ isAnswering: true, body: { value: { model: 'large' } } })
-  expect(await stored()).not.toHaveProperty('bodyInRun')
-  await page.cancel()
-})
+it.each([
+  ['an error', () => Promise.reject(new Error('the key is hunter2')), 'the tool has failed'],
+  ['any other value', () => Promise.reject({ key: 'hunter2' }), 'the tool has failed'],
+  ['a UserFacingError', () => Promise.reject(new UserFacingError('sold out')), 'sold out'],
+  ['an RpcError', () => Promise.reject(new RpcError({ code: 409, message: 'taken' })), 'taken'],
+])(
+  'shows the user and the model only the errors of tools that are for them: %s',
+  async (_, execute, shown) => {
+    const logSink = vi.fn()
+    const node = await createNode({ ...QUIET, logLevel: 'WARNING' }, { logSink })
+    const tools = { find: tool({ inputSchema, execute: (): Promise<string> => execute() }) }
+    const { page, script, stored } = await chatWith(
+      [use('find'), say('Sorry.')],
+      () => ({ tools }),
+      {},
+      node,
+    )
+    await page.sendMessage({ text: 'Where?' })
+    for (const seen of [page.messages, script.requests, await stored()]) {
+      expect(JSON.stringify(seen)).toContain(shown)
+      expect(JSON.stringify(seen)).not.toContain('hunter2')
+    }
+    const lines = logSink.mock.calls.filter(([line]) => /tool 'find' of run .* failed/.test(line))
+    expect(lines).toHaveLength(shown.includes('failed') ? 1 : 0)
+  },
+)
 
-describe('with saveBodyLate, the body of a request', () => {
-  const body = { key: 'secret' }
+describe('the body of a request', () => {
+  const body = { key: 'secret', padding: 'x'.repeat(5_000) }
   const OPEN: Reply = { ...say('Well'), until: NEVER }
 
   async function chatWithBodies(replies: Reply[], ofFirst: Partial<AnswerOptions> = {}) {
@@ -384,8 +403,13 @@ describe('with saveBodyLate, the body of a request', () => {
     const store = memoryStore()
     const save = vi.spyOn(store, 'save')
     const more = ({ body }: AnswerTurn) => (bodies.push(body) === 1 ? ofFirst : {})
-    const site = await chatWith(replies, more, { store, saveBodyLate: true })
-    return { ...site, bodies, wasSaved: () => JSON.stringify(save.mock.calls).includes(body.key) }
+    const site = await chatWith(replies, more, { store })
+    return {
+      ...site,
+      store,
+      bodies,
+      wasSaved: () => JSON.stringify(save.mock.calls).includes(body.key),
+    }
   }
 
   it('is neither saved nor inherited if its answer completes', async () => {
@@ -402,12 +426,10 @@ describe('with saveBodyLate, the body of a request', () => {
     const asked = page.sendMessage({ text: 'Where?' }, { body })
     await expect.poll(() => textsOf(page.messages)).toContain('Well')
     const run = node.workflows.get('chat', (await stored())?.runId ?? '')
-    expect(wasSaved()).toBe(false)
     await run.cancel('enough', { force })
     await Promise.allSettled([asked, run.result()])
-    expect(wasSaved()).toBe(!force)
     await (await open()).sendMessage()
-    expect(bodies).toEqual([body, body])
+    expect([wasSaved(), bodies]).toEqual([false, [body, body]])
     expect(JSON.stringify(await stored())).not.toContain('body')
   })
 
@@ -415,20 +437,57 @@ describe('with saveBodyLate, the body of a request', () => {
     ['a failure', { status: 400 }, {}, 1],
     ['a time limit', OPEN, { timeout: 500 }, 1],
     ['a time limit, if its run cannot keep it', OPEN, { timeout: 500 }, 5_000],
-  ])('is saved and inherited after %s', async (_, reply, options, words) => {
+  ])('is inherited but not saved after %s', async (_, reply, options, words) => {
     const { bodies, open, page, wasSaved } = await chatWithBodies([reply, say('.')], options)
     await page.sendMessage({ text: 'Where? '.repeat(words) }, { body })
-    expect(wasSaved()).toBe(true)
     const reloaded = await open()
     void reloaded.sendMessage()
     await expect.poll(() => bodies).toEqual([body, body])
     await reloaded.cancel()
+    expect(wasSaved()).toBe(false)
   })
 
-  it('is saved for an approval, which may outlast the run', async () => {
-    const { page, stored } = await chatWithBodies([use('pay')])
+  it('is inherited but not saved through several approvals', async () => {
+    const { bodies, open, page, wasSaved } = await chatWithBodies([
+      use('pay'),
+      use('pay'),
+      say('.'),
+    ])
     await page.sendMessage({ text: 'Pay.' }, { body })
-    expect((await stored())?.body?.value).toEqual(body)
+    await approve(await open())
+    await approve(await open())
+    expect([wasSaved(), bodies]).toEqual([false, [body, body, body]])
+  })
+
+  it('must come with an approval that has outlasted its run', async () => {
+    const { bodies, open, page, store, stored } = await chatWithBodies([use('pay'), say('Paid.')])
+    await page.sendMessage({ text: 'Pay.' }, { body })
+    const chat = (await stored()) as StoredChat
+    Object.assign(chat.bodyInRun ?? {}, { heldBy: 'a-pruned-run' })
+    vi.spyOn(store, 'load').mockReturnValue(chat)
+    const reloaded = await open()
+    await approve(reloaded)
+    expect([reloaded.error?.message, bodies.length]).toEqual([
+      expect.stringContaining('no longer'),
+      1,
+    ])
+    vi.mocked(store.load).mockRestore()
+    await approve(await open(), { body })
+    expect(bodies).toEqual([body, body])
+  })
+
+  it('is inherited from a chat that has stored it, and then removed', async () => {
+    const { bodies, open, page, store, stored } = await chatWithBodies([use('pay'), say('Paid.')])
+    const save = vi.mocked(store.save)
+    await page.sendMessage({ text: 'Pay.' }, { body: {} })
+    const { bodyInRun, ...chat } = (await stored()) as StoredChat
+    await store.save(save.mock.calls[0]?.[0] as never, {
+      ...chat,
+      body: bodyInRun && { ...bodyInRun, value: body },
+    })
+    await approve(await open())
+    expect(bodies).toEqual([{}, body])
+    expect(JSON.stringify(await stored())).not.toContain('body')
   })
 })
 

@@ -1,7 +1,6 @@
 /** What a program is told when it starts, schedules or signals a workflow in the wrong way. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
-import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
 import { type Client, connect, createNode, defineContract } from '../../../src/index.ts'
 
 const YEARLY = { cron: '0 0 1 1 *' }
@@ -16,34 +15,28 @@ const contract = defineContract({
 
 /** The client has no types, as in a JavaScript program. */
 async function startClient() {
-  const warnings: string[] = []
-  const scope = () => ({
-    ...silentLog.scope('client.api'),
-    warn: (line: string) => void warnings.push(line),
-  })
-  const env = createRealEnv({ log: { ...silentLog, scope } })
   const server = await createNode({ port: 0, logLevel: 'CRITICAL' })
   onTestFinished(() => server.stop())
   await server.start()
-  const client = (await connect({ url: server.url, contract, env })) as unknown as Client
+  const client = (await connect({ url: server.url, contract })) as unknown as Client
   onTestFinished(() => client.close())
   for (const name of ['order', 'open'])
     await client.workflow(name, (run) => run.waitFor('payed')).ready
-  return { client, logged: (text: string) => warnings.filter((line) => line.includes(text)) }
+  return { client }
 }
 
 describe('a schedule', () => {
-  it('is stored with a warning if the contract refuses its input', async () => {
-    const { logged, client } = await startClient()
+  it('is refused if the contract refuses its input', async () => {
+    const { client } = await startClient()
     await client.workflows.schedule('order', 'good', { ...YEARLY, input: { no: 1 } })
-    await client.workflows.schedule('order', 'bad', { ...YEARLY, input: { no: 'one' } })
+    await expect(
+      client.workflows.schedule('order', 'bad', { ...YEARLY, input: { no: 'one' } }),
+    ).rejects.toThrow('payload.no')
     await client.declareQueue('mails')
-    await client.queues.schedule('mails', 'worse', { ...YEARLY, payload: 1 })
-    expect(logged('does not fit the contract')).toEqual([
-      expect.stringMatching(/schedule 'bad'.*payload\.no/),
-      expect.stringContaining("schedule 'worse'"),
-    ])
-    expect(await client.workflows.unschedule('order', 'bad')).toBe(true)
+    await expect(
+      client.queues.schedule('mails', 'worse', { ...YEARLY, payload: 1 }),
+    ).rejects.toMatchObject({ code: 'schema_mismatch' })
+    expect(await client.workflows.unschedule('order', 'bad')).toBe(false)
   })
 
   it('is refused with the options of a message', async () => {

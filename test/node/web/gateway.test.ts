@@ -73,11 +73,15 @@ describe.each(['this node', 'another node'])('the gateway to functions on %s', (
     expect(await ask('prices.quote', { item: 7 })).toEqual(
       failure(400, 'invalid_arguments', expect.stringContaining("argument 'item' must be str")),
     )
-    expect(await ask('fail', [])).toEqual(failure(500, 'execution_failed', "'fail' failed"))
+    expect(await ask('fail', [])).toEqual(
+      failure(500, 'execution_failed', expect.stringMatching(/^'fail' failed \(trace \w{32}\)$/)),
+    )
     expect(await ask('refuse', [409])).toEqual([409, { error: { code: 'rpc_409', ...soldOut } }])
     expect(await ask('refuse', [7001])).toEqual([422, { error: { code: 'rpc_7001', ...soldOut } }])
     expect(await ask('absent', [])).toEqual(failure(503, 'command_not_found'))
-    expect(await ask('miss', [])).toEqual(failure(500, 'execution_failed', "'miss' failed"))
+    expect(await ask('miss', [])).toEqual(
+      failure(500, 'execution_failed', expect.stringMatching(/^'miss' failed \(trace \w{32}\)$/)),
+    )
   })
 
   it('describes the functions with schemas that accept what the functions accept', async () => {

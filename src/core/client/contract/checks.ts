@@ -21,13 +21,15 @@ import {
   SchemaError,
   workflowQueue,
 } from '../../wire/browser.ts'
+import { ResultSchemaError } from '../errors.ts'
 import type { Message } from '../topics/subscription.ts'
 import type { ValueSite } from '../value-warnings.ts'
 import { checkInOrder } from './check-in-order.ts'
 import { checksOwnPayload } from './own-payload.ts'
+import { checkedPart, checkedResult } from './results.ts'
 import { RichCalls } from './rich-calls.ts'
 import type { ContractSchemas } from './schemas.ts'
-import { strip, stripPart } from './strip.ts'
+import { strip } from './strip.ts'
 import { type Tables, tablesOf } from './tables.ts'
 import { PLAIN_JSON, RICH_VALUES, type ValueForm } from './value-forms.ts'
 
@@ -38,10 +40,14 @@ interface Retrying<M> {
 }
 type Report = (part: unknown) => Promise<void>
 
-/** Removes the fields that a function's `returns` schema strips, and encodes rich values. */
+/**
+ * Checks a function's results, removes the fields that their schema strips, and encodes rich
+ * values. It returns a promise only if the schema is asynchronous, and fails with
+ * `ResultSchemaError`.
+ */
 export interface ResultStripping {
-  /** Returns a promise only if the schema is asynchronous. */
   strip(result: unknown): unknown
+  stripPart(part: unknown): unknown
   /** Does the same for the partial results of one call, and keeps their order. */
   reporting(report: Report): Report
 }
@@ -190,7 +196,10 @@ export class ContractChecks {
    */
   stripMessage(queue: string, payload: unknown): unknown {
     const schema = this.#tables.queues.get(queue)?.payload
-    return schema === undefined ? payload : this.leaving(schema, payload)
+    if (schema === undefined) return payload
+    const { encode } = this.#form
+    const outcome = strip(schema, payload, this.#form)
+    return isThenable(outcome) ? outcome.then((done) => encode(done.value)) : encode(outcome.value)
   }
 
   /**
@@ -218,10 +227,12 @@ export class ContractChecks {
     return this.#isRichQueue(queue) ? this.#form.decode(json) : json
   }
 
-  /** Strips a progress report. Returns a promise only if the schema is asynchronous. */
+  /** Like {@link leaving}, for a progress report. */
   stripProgress(queue: string, report: unknown): unknown {
     const schema = this.#tables.queues.get(queue)?.progress
-    return schema === undefined ? report : this.leaving(schema, report)
+    return schema === undefined
+      ? report
+      : this.leaving(schema, report, `a progress report of ${queue}`)
   }
 
   /** Reverses the encoding of {@link stripProgress}. */
@@ -231,22 +242,26 @@ export class ContractChecks {
 
   /** Returns undefined if the results of this function leave as they are. */
   resultsOf(fun: string): ResultStripping | undefined {
-    const schema = Object.hasOwn(this.#tables.functions, fun)
-      ? this.#tables.functions[fun]?.returns
+    const schemas = Object.hasOwn(this.#tables.functions, fun)
+      ? this.#tables.functions[fun]
       : undefined
-    if (schema === undefined && !this.#isRichFunction(fun)) return undefined
-    const form = this.#form
+    if (schemas === undefined) return undefined
+    if (!schemas.returns && !schemas.yields && !this.#isRichFunction(fun)) return undefined
+    const what = `the result of '${fun}'`
+    const stripPart = (part: unknown) => this.#encoded(checkedPart(schemas, part, this.#form, fun))
     return {
-      strip: (result) => this.leaving(schema, result),
+      strip: (result) => this.leaving(schemas.returns, result, what),
+      stripPart,
       reporting(report) {
         const order = new InOrder()
         return async (given) => {
-          const part = copyValue(given)
-          await checkInOrder(
-            order,
-            () => (schema === undefined ? { value: part } : stripPart(schema, part, form)),
-            ({ value }) => report(form.encode(value)),
-          )
+          const check = () => {
+            const value = stripPart(copyValue(given))
+            return isThenable(value)
+              ? Promise.resolve(value).then((done) => ({ value: done }))
+              : { value }
+          }
+          await checkInOrder(order, check, ({ value }) => report(value))
         }
       },
     }
@@ -264,13 +279,21 @@ export class ContractChecks {
     const schema = this.#tables.queues.get(queue)?.payload
     if (schema === undefined) return [handle, options]
     const handleAndStrip: Handler<M> = async (message) =>
-      onceResolved(handle(message), (result) =>
-        this.leaving(this.#tables.queues.get(queue)?.result, copyValue(result)),
-      )
-    if (checksOwnPayload(options)) return [handleAndStrip, options]
+      onceResolved(handle(message), (result) => {
+        // The result of a plain message is discarded, and a run that is suspended has none yet.
+        if ((message as { readonly isOver?: boolean }).isOver !== false) return result
+        const declared = this.#tables.queues.get(queue)?.result
+        return this.leaving(declared, copyValue(result), `the result of a job of ${queue}`)
+      })
     // Only messages that fail validation skip their retries. A SchemaError thrown by the handler is
-    // about other data, and a schema that throws may work next time, so both cases are retried.
+    // about other data, and a schema that throws may work next time, so both cases are retried. A
+    // handler whose result is refused has done its work, which a retry would repeat.
     const invalid = new WeakSet<M>()
+    const backoff: Retrying<M>['backoff'] = (attempt, error, message) =>
+      invalid.has(message) || error instanceof ResultSchemaError
+        ? false
+        : options.backoff?.(attempt, error, message)
+    if (checksOwnPayload(options)) return [handleAndStrip, { ...options, backoff }]
     const check: Handler<M> = async (message) => {
       try {
         const payload = this.#form.decode(message.payload)
@@ -282,8 +305,6 @@ export class ContractChecks {
       }
       return handleAndStrip(message)
     }
-    const backoff: Retrying<M>['backoff'] = (attempt, error, message) =>
-      invalid.has(message) ? false : options.backoff?.(attempt, error, message)
     return [check, { ...options, backoff }]
   }
 
@@ -353,12 +374,19 @@ export class ContractChecks {
     return checkInOrder(this.#outgoing, check, ({ value }) => pass(form.encode(value)))
   }
 
-  /** Strips and encodes a value. Returns a promise only if the schema is asynchronous. */
-  leaving(schema: StandardSchema | undefined, value: unknown): unknown {
+  /**
+   * Checks, strips and encodes a result. Returns a promise only if the schema is asynchronous.
+   * @param what Describes the value in the error's message.
+   * @throws ResultSchemaError, EncodingError
+   */
+  leaving(schema: StandardSchema | undefined, value: unknown, what: string): unknown {
+    if (schema === undefined) return this.#form.encode(value)
+    return this.#encoded(checkedResult(schema, value, this.#form, what))
+  }
+
+  #encoded(value: unknown): unknown {
     const { encode } = this.#form
-    if (schema === undefined) return encode(value)
-    const outcome = strip(schema, value, this.#form)
-    return isThenable(outcome) ? outcome.then((done) => encode(done.value)) : encode(outcome.value)
+    return isThenable(value) ? value.then((done) => encode(done)) : encode(value)
   }
 
   #isRichFunction(fun: string): boolean {

@@ -7,7 +7,9 @@ import { InOrder } from '../../base/index.ts'
 import type { Message } from '../topics/subscription.ts'
 import { checkInOrder } from './check-in-order.ts'
 import { defineContract } from './contract.ts'
-import { strip, stripPart } from './strip.ts'
+import { checkedPart } from './results.ts'
+import { strip } from './strip.ts'
+import { PLAIN_JSON } from './value-forms.ts'
 
 const item = z.object({ id: z.number(), size: z.number().default(1) })
 const slow = (schema: StandardSchema): StandardSchema => ({
@@ -18,7 +20,7 @@ const slow = (schema: StandardSchema): StandardSchema => ({
 })
 const slowItem = slow(item)
 const event = (topic: string, payload: unknown) => ({ topic, payload, publisher: 'p' }) as Message
-const queued = (payload: unknown) => ({ payload }) as QueuedMessage
+const queued = (payload: unknown) => ({ payload, isOver: false }) as unknown as QueuedMessage
 const same = (value: unknown) => value
 const EXTRA = { id: 1, secret: 2 }
 
@@ -177,9 +179,11 @@ describe('stripping', () => {
   })
 
   it('treats a partial result as a whole result or as an item of one', async () => {
-    for (const schema of [item, z.array(item), slow(z.array(item))])
-      expect(await stripPart(schema, EXTRA)).toEqual({ value: { id: 1 } })
-    expect(await stripPart(item, { percent: 5 })).toEqual({ value: { percent: 5 } })
-    expect(await stripPart(item, 'text')).toEqual({ value: 'text' })
+    for (const returns of [item, slowItem, z.array(item), slow(z.array(item))]) {
+      const check = async (part: unknown) => checkedPart({ returns }, part, PLAIN_JSON, 'f')
+      expect([await check(EXTRA), await check('text')]).toEqual([{ id: 1 }, 'text'])
+      for (const part of [{ percent: 5 }, [[EXTRA]]])
+        await expect(check(part)).rejects.toMatchObject({ code: 'result_mismatch' })
+    }
   })
 })

@@ -47,8 +47,8 @@ const schemaForEach = (what: string) => ({
  *
  * Values travel as JSON, unless `richValues` is set. They travel as their sender gave them, but
  * without the fields that their schema strips. Receivers get what the schema makes of them, with
- * its defaults and transformations. Results lose such fields too, and are never refused. Names that
- * the contract does not have are not checked.
+ * its defaults and transformations. Results lose such fields too, and one that does not fit fails
+ * its call or its job. Names that the contract does not have are not checked.
  *
  * @example
  * const shop = defineContract({
@@ -73,7 +73,12 @@ export function defineContract<const S extends ContractSchemas>(
   })
   const { functions = {}, queues = {}, topics = {}, workflows = {} } = given as ContractSchemas
   for (const [name, entry] of Object.entries(functions))
-    checkMembers(`function '${name}'`, entry, { params: schemas, returns: schema }, 'params')
+    checkMembers(
+      `function '${name}'`,
+      entry,
+      { params: schemas, returns: schema, yields: schema },
+      'params',
+    )
   for (const [name, entry] of Object.entries(queues))
     if (!isStandardSchema(entry))
       checkMembers(`queue '${name}'`, entry, { payload: schema, ...outcomes }, 'payload')

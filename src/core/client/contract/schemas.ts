@@ -10,11 +10,13 @@ export interface ContractSchemas {
   readonly richValues?: boolean | undefined
   /**
    * The schemas of each function. `params` has one schema for each parameter, in order. `returns`
-   * provides the type and the documentation of the result.
+   * checks the result, and provides its type and its documentation.
    */
   readonly functions?: ByName<{
     readonly params: readonly StandardSchema[]
     readonly returns?: StandardSchema | undefined
+    /** The schema of each part of a stream, if the parts are neither results nor items of one. */
+    readonly yields?: StandardSchema | undefined
   }>
   /**
    * The payload schema of each topic. A topic that is not itself a key uses the first key whose `*`

@@ -57,27 +57,6 @@ export function strip(
   })
 }
 
-/**
- * Strips a partial result. A contract has no schema for those, so a part is stripped only if it
- * fits the schema of the result, or of an item where the result is a list.
- */
-export function stripPart(
-  schema: StandardSchema,
-  part: unknown,
-  form: ValueForm = PLAIN_JSON,
-): Eventually<Conforming> {
-  if (typeof part !== 'object' || part === null) return { value: part }
-  const { validate } = schema['~standard']
-  const json = form.asReceived(part)
-  const first = ({ value }: Conforming): Conforming => ({ value: (value as unknown[])[0] })
-  return then(validate(json), (whole) => {
-    if (whole.issues === undefined) return strip(schema, part, form, { json, output: whole.value })
-    // A schema that is not for a list reads nothing of one, and so leaves the part as it is.
-    const list = strip(schema, [part], form)
-    return isThenable(list) ? list.then(first) : first(list)
-  })
-}
-
 function then<T>(
   verdict: Eventually<SchemaVerdict>,
   next: (verdict: SchemaVerdict) => Eventually<T>,

@@ -16,6 +16,7 @@ import {
   attributesOfScope,
   errorLine,
   innermostCause,
+  isUserFacing,
   type LossReason,
   messageWithCause,
   RPC_CODES,
@@ -230,6 +231,7 @@ function failureText(error: unknown): string {
  * either, because it only asks the caller to retry later.
  */
 function isOfCaller(error: unknown): boolean {
+  if (isUserFacing(error)) return true
   const { code, rpcCode = code } = (error ?? {}) as { code?: unknown; rpcCode?: unknown }
   return (
     typeof rpcCode === 'number' &&

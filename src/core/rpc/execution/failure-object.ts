@@ -6,6 +6,7 @@ import {
   encodeJson,
   errorLine,
   floatText,
+  isUserFacing,
   MpregError,
   messageWithCause,
   NestedCallError,
@@ -17,22 +18,32 @@ import {
   type RpcErrorObject,
   type StoredError,
   storedError,
+  USER_FACING_CODE,
 } from '../../wire/index.ts'
 import type { CallEnd } from '../call.ts'
 import { ArgumentError } from '../functions/parameters.ts'
 
 /**
  * Converts a thrown value into an error object. An {@link RpcError}, or any value with a numeric
- * `code` and a `message`, is passed on unchanged. Everything else becomes "execution failed", with
- * one line of details. An {@link MpregError} can add an `explanation` for programs to read.
+ * `code` and a `message`, is passed on unchanged, and so is the message of a `UserFacingError`.
+ * Everything else becomes "execution failed", with one line of details. An {@link MpregError} can
+ * add an `explanation` for programs to read.
+ * @param isForUser Whether the caller is one of the application's users. A plain object is then not
+ *   passed on, because many clients of APIs reject with the body of an error in that form.
  */
-export function failureObject(error: unknown, withStack: boolean): RpcErrorObject {
+export function failureObject(
+  error: unknown,
+  withStack: boolean,
+  { isForUser = false } = {},
+): RpcErrorObject {
   const line = errorLine(error)
   let stack: unknown
   try {
-    if (error instanceof Error && !(error instanceof RpcError))
+    if (error instanceof Error && !(error instanceof RpcError)) {
+      if (isUserFacing(error))
+        return { code: USER_FACING_CODE, message: error.message, details: { isUserFacing: true } }
       stack = withStack ? error.stack : undefined
-    else if (typeof error === 'object' && error !== null) {
+    } else if (error instanceof RpcError || (typeof error === 'object' && error && !isForUser)) {
       const { code, details, explanation, message } =
         error instanceof RpcError ? error.toObject() : (error as Partial<RpcErrorObject>)
       if (Number.isInteger(code) && typeof message === 'string') {

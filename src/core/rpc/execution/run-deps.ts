@@ -28,8 +28,8 @@ export interface RequestSource {
 
 /** Returns the trace of a request. Call it when the request arrives, because a source changes. */
 export function traceKeyOfRequest(
-  { trace, trace_key, u }: RpcRequest,
-  { caller, traceKey }: RequestSource,
+  { trace, trace_key, u }: Pick<RpcRequest, 'trace' | 'trace_key' | 'u'>,
+  { caller, traceKey }: Pick<RequestSource, 'caller' | 'traceKey'>,
 ): string {
   const given = traceKey ?? trace_key ?? (trace && traceIdIn(trace.traceparent))
   return given ?? (u.length < UNIQUE_ID_CHARACTERS_MIN ? `${caller.connectionId} ${u}` : u)

@@ -368,9 +368,10 @@ export abstract class RequestRun {
     if (this.answered) return
     const { detailsWithStack } = this.host.options
     const error = ownFailure(thrown)
-    const object = failureObject(error, detailsWithStack)
+    const isForUser = knownUser(this.source.caller) !== undefined
+    const object = failureObject(error, detailsWithStack, { isForUser })
     // A cause may describe the server, so it never travels towards a user.
-    const hasCause = this.#commandsStarted > 0 && knownUser(this.source.caller) === undefined
+    const hasCause = this.#commandsStarted > 0 && !isForUser
     if (!this.#deniesHavingRun(object))
       return this.failAs(
         readableThrown(error),

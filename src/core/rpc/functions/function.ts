@@ -280,20 +280,24 @@ function yielding(invoke: Invoke): Invoke {
   return async (args, call) => {
     const steps = invoke(args, call) as AsyncGenerator | Generator
     const isFollowed = (call as RunningCall).reporter?.takesParts === true
-    const { encodeValue } = call as EncodingCall
+    const { stripPart } = call as EncodingCall
     const list: RawJson[] = []
     let characters = 0
     try {
       for (;;) {
         const step = await steps.next()
-        if (step.done === true) return step.value === undefined && !isFollowed ? list : step.value
+        if (step.done === true) {
+          if (step.value !== undefined) return step.value
+          Object.assign(call, { hasOnlyParts: true })
+          return isFollowed ? undefined : list
+        }
         const part: unknown = await step.value
         call.signal.throwIfAborted()
         if (isFollowed) {
           await call.report(part)
           continue
         }
-        const text = encodeJson(encodeValue === undefined ? part : encodeValue(part))
+        const text = encodeJson(stripPart === undefined ? part : await stripPart(part))
         characters += text.length
         if (characters > LIST_CHARACTERS_MAX) {
           throw new RangeError(

@@ -6,7 +6,7 @@ import { describeThrown } from '../../base/index.ts'
 import { encodeJson } from '../codec/json.ts'
 import { withoutValues } from './cause-values.ts'
 
-/** The application's users see at most the `message` of the outermost error. */
+/** The application's users see at most a `message` that was written for them. */
 export interface StoredError {
   readonly name: string
   readonly message: string

@@ -46,7 +46,7 @@ export function createOwnFinder(access: QueueAccess, reports: JobReports): JobFi
   return {
     status: (name, _isLocal, call, request) =>
       at(name, call, (queue) =>
-        reports.status(queue, { ...request, withErrors: true }, call.signal),
+        reports.status(queue, { ...request, errors: 'whole' }, call.signal),
       ),
     at: (job, call, _kwargs, run) => at(job.queue_name, call, run),
     changeAll: (name, call, _kwargs, run) => at(name, call, run),

@@ -4,7 +4,7 @@
  */
 
 import type { Env } from '../../../core/base/index.ts'
-import { encodeJson, withoutStacks } from '../../../core/wire/index.ts'
+import { encodeJson, messageForUsers, withoutStacks } from '../../../core/wire/index.ts'
 import { isOpenJob, type JobReport, PAST_VERSION } from '../../wire/index.ts'
 import { isLateReport, lateReport } from '../front/encryption/late-keys.ts'
 import { mayBeEncrypted } from '../front/encryption/queue-encryption.ts'
@@ -14,6 +14,9 @@ import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { errorDetailsOf } from './job-inspection.ts'
+
+/** The application's users must not get the details of errors. */
+type ErrorDetail = 'whole' | 'forUsers'
 
 export interface StatusRequest {
   readonly ids: readonly string[]
@@ -34,8 +37,10 @@ export interface StatusRequest {
    * place.
    */
   readonly skipsReplaced?: boolean
-  /** Whether the report of a failed job includes what its handler threw. */
-  readonly withErrors?: boolean
+  /**
+   * What the report of a failed job says about the error that its handler threw, besides its text.
+   */
+  readonly errors?: ErrorDetail
   /** Whether the reports may be compared with those of another queue with the same name. */
   readonly withCopies?: boolean
 }
@@ -81,8 +86,8 @@ export class JobReports {
     let sent = fitting(brief, request.bytesMax)
     if (sent.some(mayBeEncrypted))
       sent = await Promise.all(sent.map((one) => queue.encryption.checkReport(one)))
-    if (request.withErrors === true && sent.some(({ state }) => state === 'failed'))
-      sent = fitting(await withErrorDetails(queue.jobs, sent), request.bytesMax)
+    if (request.errors !== undefined && sent.some(({ state }) => state === 'failed'))
+      sent = fitting(await withErrorDetails(queue.jobs, sent, request.errors), request.bytesMax)
     for (const { job_id: id, state } of sent) if (state === 'completed') queue.jobs.noteRead?.(id)
     return request.withCopies === true ? this.#withCopies(queue, sent, request.bytesMax) : sent
   }
@@ -215,8 +220,10 @@ export function isSeenEnd(
 /** Returns as many of the first reports as fit in `bytesMax` bytes, but at least one. */
 export function fitting(reports: CopyReport[], bytesMax: number): CopyReport[] {
   let bytes = 0
-  const end = reports.findIndex(({ copy, error, error_details, progress, result, waits_for }) => {
+  const end = reports.findIndex((report) => {
+    const { copy, error, error_details, progress, result, user_error, waits_for } = report
     bytes += REPORT_BYTES + Buffer.byteLength(encodeJson([error, progress, waits_for]))
+    if (user_error !== undefined) bytes += Buffer.byteLength(encodeJson(user_error))
     if (error_details !== undefined) bytes += Buffer.byteLength(encodeJson(error_details))
     if (copy !== undefined) bytes += Buffer.byteLength(encodeJson(copy))
     bytes += Buffer.byteLength(result?.text ?? '')
@@ -228,22 +235,32 @@ export function fitting(reports: CopyReport[], bytesMax: number): CopyReport[] {
 async function withErrorDetails(
   store: JobStore,
   given: readonly JobReport[],
+  detail: ErrorDetail,
 ): Promise<JobReport[]> {
   const reports = [...given]
   const failed = given.entries().filter(([, { state }]) => state === 'failed')
   const read = async (): Promise<void> => {
-    for (const [at, report] of failed) {
-      const job = await store.stored(report.job_id)
-      const { error_details: thrown } = job === undefined ? {} : await errorDetailsOf(store, job)
-      reports[at] = {
-        ...report,
-        ...(thrown && { error_details: withoutStacks(thrown) }),
-        ...(job?.traceId && { trace_id: job.traceId }),
-      }
-    }
+    for (const [at, report] of failed)
+      reports[at] = { ...report, ...(await failureOfJob(store, report.job_id, detail)) }
   }
   await Promise.all(Array.from({ length: ERROR_READS_MAX }, read))
   return reports
+}
+
+/** Returns what is stored about the failure of a job, besides the text of its error. */
+export async function failureOfJob(
+  store: JobStore,
+  id: string,
+  detail: ErrorDetail,
+): Promise<Pick<JobReport, 'error_details' | 'trace_id' | 'user_error'>> {
+  const job = await store.stored(id)
+  const { error_details: thrown } = job === undefined ? {} : await errorDetailsOf(store, job)
+  const message = messageForUsers(thrown)
+  return {
+    ...(thrown && detail === 'whole' && { error_details: withoutStacks(thrown) }),
+    ...(message !== undefined && { user_error: message }),
+    ...(job?.traceId && { trace_id: job.traceId }),
+  }
 }
 
 /** The report of a job whose queue was deleted while a caller waited for it. */

@@ -10,6 +10,7 @@ import { isMessageId } from '../front/config.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import type { Queue } from '../front/queue.ts'
 import { checkCount, checkSeconds } from '../front/request-checks.ts'
+import { failureOfJob } from '../jobs/job-reports.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import { checkPlaces, claimOf, waitMsOf, whyMissing } from './job-requests.ts'
@@ -61,8 +62,12 @@ function readOperation(access: QueueAccess, jobs: NodeJobs, { queues }: JobServi
     const waitMs = waitMsOf(call, input.wait_seconds)
     const bytesMax = access.bytesFor(call, bytes)
     const charactersMax = Math.min(PAGE_CHARACTERS, Math.ceil(bytesMax / BYTES_PER_CHARACTER))
-    const read = (queue: Queue) =>
-      jobs.outputs.read(queue, id, { after, revision, waitMs, charactersMax }, call.signal)
+    const read = async (queue: Queue) => {
+      const request = { after, revision, waitMs, charactersMax }
+      const page = await jobs.outputs.read(queue, id, request, call.signal)
+      if (page.end?.state !== 'failed') return page
+      return { ...page, end: { ...page.end, ...(await failureOfJob(queue.jobs, id, 'forUsers')) } }
+    }
     const own = queues.get(name)
     if (own !== undefined && jobs.outputs.isRunning(own, id)) return read(own)
     try {

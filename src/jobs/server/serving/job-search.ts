@@ -293,9 +293,8 @@ export class JobSearch implements JobFinder {
 
   async #ask(holder: Holder, call: Call, request: StatusRequest): Promise<JobReport[]> {
     if ('queue' in holder) {
-      // The application's users must not get the details of errors.
-      const withErrors = knownUser(call.caller) === undefined
-      return this.#reports.status(holder.queue, { ...request, withErrors }, call.signal)
+      const errors = knownUser(call.caller) === undefined ? 'whole' : 'forUsers'
+      return this.#reports.status(holder.queue, { ...request, errors }, call.signal)
     }
     const { bytesMax, ids, waitMs } = request
     const versions = versionsToSend(request)

@@ -11,8 +11,9 @@ import {
 } from '../../../core/rpc/index.ts'
 
 /**
- * Removes the fields that the contract's `returns` schema strips, and encodes rich values. Apply
- * this before the result cache, so that the cache stores results in the form in which they leave.
+ * Checks results against the contract, removes the fields that it strips, and encodes rich values.
+ * Apply this before the result cache, so that the cache stores results in the form in which they
+ * leave.
  */
 export function withOutgoingResults(
   fn: RegisteredFunction,
@@ -20,14 +21,15 @@ export function withOutgoingResults(
 ): RegisteredFunction {
   const results = checks?.resultsOf(fn.name)
   if (results === undefined) return fn
-  const form = checks?.richFormOf(fn.name)
   return {
     ...fn,
     invoke(args, call) {
       if (call instanceof RunningCall && call.reporter !== undefined)
         Object.assign(call, { report: results.reporting(call.report.bind(call)) })
-      const result = fn.invoke(args, form === undefined ? call : encoding(call, form))
-      return isThenable(result) ? result.then(results.strip) : results.strip(result)
+      const checked: EncodingCall = Object.assign(call, { stripPart: results.stripPart })
+      const result = fn.invoke(args, checked)
+      if (!isThenable(result)) return results.strip(result)
+      return result.then((value) => (checked.hasOnlyParts ? value : results.strip(value)))
     },
   }
 }

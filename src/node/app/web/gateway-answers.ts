@@ -113,7 +113,7 @@ function send(response: ServerResponse, { headers, status, text }: GatewayAnswer
  * The caller is untrusted. It sees an `RpcError` that a function threw on purpose, and errors in
  * its own arguments, but no details of other exceptions or of the nodes.
  */
-export function failureOfCall(fun: string, error: RpcError): GatewayError {
+export function failureOfCall(fun: string, error: RpcError, traceId: string): GatewayError {
   const { code, rpcCode } = error
   const { details, message } = error.toObject()
   switch (rpcCode) {
@@ -122,12 +122,12 @@ export function failureOfCall(fun: string, error: RpcError): GatewayError {
       // 503 would invite a retry.
       return details === `Command not found: ${fun}`
         ? new GatewayError(503, code, `no node offers '${fun}' now`)
-        : functionFailed(fun)
+        : functionFailed(fun, traceId)
     case RPC_CODES.timedOut:
       return new GatewayError(504, code, `'${fun}' did not end in time`)
     case RPC_CODES.executionFailed:
     case RPC_CODES.internal:
-      return failureOfExecution(fun, error)
+      return failureOfExecution(fun, error, traceId)
     default: {
       const isStatus = rpcCode >= 400 && rpcCode < 600
       return new GatewayError(isStatus ? rpcCode : 422, code, message, details)
@@ -136,18 +136,18 @@ export function failureOfCall(fun: string, error: RpcError): GatewayError {
 }
 
 /** The protocol uses one code for all these failures, so only the message tells them apart. */
-function failureOfExecution(fun: string, error: RpcError): GatewayError {
+function failureOfExecution(fun: string, error: RpcError, traceId: string): GatewayError {
   const { message } = error
   const complaint = `RPC execution failed: TypeError: ${fun}()`
   if (message.startsWith(complaint))
     return new GatewayError(400, 'invalid_arguments', `${fun}()${message.slice(complaint.length)}`)
   if (isTransientError(error, false))
     return new GatewayError(502, 'bad_gateway', `the node of '${fun}' did not answer`)
-  return functionFailed(fun, error.code)
+  return functionFailed(fun, traceId, error.code)
 }
 
-function functionFailed(fun: string, code = 'execution_failed'): GatewayError {
-  return new GatewayError(500, code, `'${fun}' failed`)
+function functionFailed(fun: string, traceId: string, code = 'execution_failed'): GatewayError {
+  return new GatewayError(500, code, `'${fun}' failed (trace ${traceId})`)
 }
 
 /**

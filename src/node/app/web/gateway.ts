@@ -4,8 +4,8 @@
  */
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { LinkedList, type LogScope } from '../../../core/base/index.ts'
-import { type Caller, resultIn } from '../../../core/rpc/index.ts'
+import { LinkedList, type LogScope, traceIdOf } from '../../../core/base/index.ts'
+import { type Caller, resultIn, traceKeyOfRequest } from '../../../core/rpc/index.ts'
 import { logOncePer, type OncePer } from '../../../core/telemetry/index.ts'
 import { type AccessRequest, clientUsesTls, proxyPrefix } from '../../../core/transport/index.ts'
 import {
@@ -167,7 +167,9 @@ export class Gateway {
         sendJson(response, 200, encodeJson(resultIn(answer, COMMAND) ?? null))
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
-      throw failureOfCall(fun, answeredError(this.#host.users.errors.failure(error.toObject())))
+      const source = { caller }
+      const shown = this.#host.users.errors.failure(error.toObject(), { request: call, source })
+      throw failureOfCall(fun, answeredError(shown), traceIdOf(traceKeyOfRequest(call, source)))
     } finally {
       this.#calls--
     }

@@ -47,7 +47,7 @@ export class HttpCalls {
     const frame = parseFrame(text)
     const { env, users } = this.#running.host
     const answer = async (request: RpcRequest, ended: AbortSignal): Promise<string> =>
-      users.errors.frame(await this.#answer(request, visitor, ended))
+      users.errors.frame(await this.#answer(request, visitor, ended), { request, source: visitor })
     if (frame.role === POLL_BATCH_ROLE) {
       const batch = decodeBatch(frame)
       return this.#whileOpen(batch, visitor, left, async (ended) => {

@@ -95,7 +95,8 @@ export class OutputStream implements OpenRequest {
     const answer = await new Promise<string>((done) =>
       executor.execute(request, this.#source, done),
     )
-    return JSON.parse(encodeJson(resultIn(users.errors.frame(answer), COMMAND)))
+    const shown = users.errors.frame(answer, { request, source: this.#source })
+    return JSON.parse(encodeJson(resultIn(shown, COMMAND)))
   }
 }
 

@@ -62,7 +62,7 @@ export interface PublicationsDeps {
 }
 
 /** The caller is not allowed to publish on the topic. */
-class TopicRefusedError extends MpregError {
+export class TopicRefusedError extends MpregError {
   override readonly name = 'TopicRefusedError'
   readonly code = 'topic_refused'
 }

@@ -10,7 +10,7 @@
 
 import { isCredentialRequired } from '../../../cluster/authorization/index.ts'
 import type { AcceptedPeer } from '../../../cluster/fabric/index.ts'
-import { loginOf } from '../../../cluster/users/index.ts'
+import { loginOf, type UserErrors, type UserRequest } from '../../../cluster/users/index.ts'
 import { LinkedList, loggingFor, TokenBucket } from '../../../core/base/index.ts'
 import type { Subscriber } from '../../../core/pubsub/index.ts'
 import { SubscriptionError } from '../../../core/pubsub/index.ts'
@@ -40,9 +40,11 @@ import {
   FrameError,
   glanceAtFrame,
   type Message,
+  messageForUsers,
   parseFrame,
   RPC_CODES,
   RpcError,
+  type RpcErrorObject,
   type RpcRequest,
   type Subscription,
   scanRpcRequest,
@@ -50,6 +52,7 @@ import {
   splitTraceKey,
 } from '../../../core/wire/index.ts'
 import type { ClientCalls } from '../processes/calls/client-calls.ts'
+import { TopicRefusedError } from './publications.ts'
 import type { SessionDeps } from './session-deps.ts'
 import { TopicSession } from './topic-session.ts'
 import { TemporaryRefusal, UserSession } from './users/user-session.ts'
@@ -291,7 +294,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
         caller: this.caller,
         source: this,
         text,
-        answer: (answer) => this.answer(idOf(frame.u), answer),
+        answer: (answer) => this.answer({ u: idOf(frame.u) }, answer),
       })
     } catch (error) {
       this.#refuse(frame.u, error)
@@ -335,7 +338,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
       send: (text) => this.#send(text),
       refuse: (frame, error) => this.#refuseOperation(frame, error),
       reasonOf: (error) => this.#reasonOf(error),
-      userErrors: this.user && this.#deps.forUsers.users.errors,
+      userErrors: this.#userErrors,
     })
     return this.#topics
   }
@@ -361,7 +364,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
 
   #execute(request: RpcRequest): void {
     this.#logStart(request)
-    this.#deps.fabric.requests.execute(request, this, (answer) => this.answer(request.u, answer))
+    this.#deps.fabric.requests.execute(request, this, (answer) => this.answer(request, answer))
   }
 
   #logStart(request: RpcRequest): void {
@@ -374,12 +377,14 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   /** Sends the answer to a request, or an error if it is too large. */
-  answer(u: string, text: string): void {
+  answer(request: UserRequest['request'], text: string): void {
+    const { u } = request
     const { log } = this.#deps.records
     if (log.debugOn) log.debug(`request answered u=${u} to=${this.label} characters=${text.length}`)
     this.#deps.topics.batches.flush()
     try {
-      this.connection.send(this.#shown(text), true)
+      const shown = this.#userErrors?.frame(text, { request, source: this }) ?? text
+      this.connection.send(shown, true)
     } catch (error) {
       this.#deps.records.counters.oversizedAnswers++
       const advice =
@@ -398,19 +403,33 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
 
   /**
    * Sends a frame that is always small. If the connection's limit is even smaller, nothing is sent.
+   * Unlike an answer, it is not filtered for a user, so its reason must have been filtered already.
    */
   #send(text: string): void {
     this.#deps.topics.batches.flush()
     try {
-      this.connection.send(this.#shown(text))
+      this.connection.send(text)
     } catch (error) {
       this.#deps.records.counters.oversizedAnswers++
       this.#warnOnce('answer', `answer to ${this.label} left out: ${errorLine(error)}`)
     }
   }
 
-  #shown(text: string): string {
-    return this.user === undefined ? text : this.#deps.forUsers.users.errors.frame(text)
+  get #userErrors(): UserErrors | undefined {
+    return this.user && this.#deps.forUsers.users.errors
+  }
+
+  /** Returns a refusal as this client may see it. */
+  #shownRefusal(error: RpcError): RpcErrorObject {
+    return this.#userErrors?.failure(error.toObject()) ?? error.toObject()
+  }
+
+  /** Returns the line of an error as this client may see it. These classes describe its frame. */
+  #shownLine(error: unknown): string {
+    const line = errorLine(error)
+    const isOwn = error instanceof FrameError || error instanceof TopicRefusedError
+    if (isOwn || this.#userErrors === undefined) return line
+    return messageForUsers(error) ?? this.#userErrors.hide(line)
   }
 
   #unknownRole(frame: Frame): void {
@@ -429,17 +448,16 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   #refuse(u: unknown, reason: unknown): void {
     if (reason instanceof RpcError) {
       this.#deps.records.admissions?.threw('requests', this.origin?.program, reason)
-      this.#send(encodeRpcError(idOf(u), reason.toObject()))
+      this.#send(encodeRpcError(idOf(u), this.#shownRefusal(reason)))
       return
     }
-    const line = errorLine(reason)
-    this.#countMalformed(line)
+    this.#countMalformed(errorLine(reason))
     if (!this.#mayAnswerError()) return
     this.#send(
       encodeRpcError(idOf(u), {
         code: RPC_CODES.executionFailed,
         message: 'RPC execution failed',
-        details: line,
+        details: this.#shownLine(reason),
       }),
     )
   }
@@ -459,11 +477,13 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
    * refusal by one of the node's rules is also counted and logged.
    */
   #reasonOf(error: unknown): string {
-    if (error instanceof RpcError) return String(error.details ?? error.message)
+    if (error instanceof RpcError) {
+      const { details, message } = this.#shownRefusal(error)
+      return typeof details === 'string' ? details : message
+    }
     if (error instanceof SubscriptionError) return error.message
-    const line = errorLine(error)
-    this.#countMalformed(line)
-    return line
+    this.#countMalformed(errorLine(error))
+    return this.#shownLine(error)
   }
 
   /** Limits error answers to a client that keeps sending invalid frames. */

@@ -172,15 +172,16 @@ export class ApplicationQueues implements NodeQueues {
   // --- the queues of other nodes ---
 
   readonly sendAnywhere: NodeQueues['sendAnywhere'] = async (name, payload, init) => {
-    const [kept, options] = copyValue([this.#outgoing(name, payload), init] as const)
+    const outgoing = this.#outgoing(name, payload, init)
+    const [kept, options] = isThenable(outgoing) ? await outgoing : outgoing
     return this.#api.measured(name, () => this.#api.anywhere.send(name, kept, options))
   }
 
-  readonly sendToClusters: NodeQueues['sendToClusters'] = async (name, payload, init) =>
-    this.#api.anywhere.sendToClusters(
-      name,
-      ...copyValue([this.#outgoing(name, payload), init] as const),
-    )
+  readonly sendToClusters: NodeQueues['sendToClusters'] = async (name, payload, init) => {
+    const outgoing = this.#outgoing(name, payload, init)
+    const [kept, options] = isThenable(outgoing) ? await outgoing : outgoing
+    return this.#api.anywhere.sendToClusters(name, kept, options)
+  }
 
   readonly subscribeAnywhere: NodeQueues['subscribeAnywhere'] = (init) => {
     const { subscriptions } = this.#api.anywhere.way.federation
@@ -203,12 +204,18 @@ export class ApplicationQueues implements NodeQueues {
     this.#api.asked(name).flatMap(({ hasWaited, shown }) => (hasWaited ? [shown] : []))
   readonly faultsOf: NodeQueues['faultsOf'] = (queue) => this.#api.faultsOf(queue)
 
-  /** Removes the fields that the contract does not declare. */
-  #outgoing(queue: string, payload: unknown): unknown {
+  /**
+   * Copies a message, without the fields that the contract does not declare. Returns a promise only
+   * if the schema is asynchronous.
+   */
+  #outgoing<Init>(
+    queue: string,
+    payload: unknown,
+    init: Init,
+  ): [unknown, Init] | Promise<[unknown, Init]> {
     const kept = this.#client.checks?.stripMessage(queue, payload) ?? payload
-    if (kept === payload || !isThenable(kept)) return kept
-    // These methods cannot wait for an asynchronous schema.
-    kept.then(undefined, () => {})
-    return payload
+    const options = copyValue(init)
+    if (kept === payload || !isThenable(kept)) return [copyValue(kept), options]
+    return Promise.resolve(kept).then((stripped) => [stripped, options])
   }
 }

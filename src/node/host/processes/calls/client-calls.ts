@@ -40,7 +40,7 @@ export type ClientPort = 'own' | 'shared' | 'web'
 export interface CallingSession extends RequestSource {
   readonly connection: Connection
   readonly isPeer: boolean
-  answer(u: string, text: string): void
+  answer(request: RpcRequest, text: string): void
 }
 
 /** The dependencies that all clients of one process share. */
@@ -113,7 +113,7 @@ export class ClientCalls implements CallOrigin {
     if (this.#state === 'refusing') {
       const details = `${NODE_STOPPING}; retry after 1 s`
       const error = { code: RPC_CODES.overloaded, message: 'overloaded', details }
-      this.#session.answer(request.u, encodeRpcError(request.u, error))
+      this.#session.answer(request, encodeRpcError(request.u, error))
       return
     }
     this.#deps.scheduler.submit(this.#callOf(request, text, numberIn(seq)))
@@ -164,7 +164,7 @@ export class ClientCalls implements CallOrigin {
     if (costMs > 0) this.#deferred++
     const respond = (answered: string): void => {
       if (costMs > 0) this.#deferred--
-      this.#session.answer(request.u, this.#isMarked ? answered : markedAsMachine(answered))
+      this.#session.answer(request, this.#isMarked ? answered : markedAsMachine(answered))
       this.#isMarked = true
     }
     const call = { request, text, seq, origin: this, source: this.#session, costMs, respond }

@@ -20,6 +20,7 @@ import {
 } from '../../../../core/wire/index.ts'
 import {
   hasTags,
+  type JobReport,
   type ListedRun,
   type RunPage,
   type RunQuery,
@@ -42,6 +43,7 @@ interface Asker {
 }
 
 const LIST = 'queue_run_list'
+const STATUS = 'queue_job_status'
 const COMMAND = 'list runs'
 const LISTS_PER_SECOND = 10
 /** How many runs one search examines beyond its limit. */
@@ -68,13 +70,15 @@ export async function answerRunList(
   if (!login.rights.mayList(queue)) throw userRefusal(`list the runs of ${queue}`, 'list')
   const limited = users.rateRefusal(login, login.limits.requestsPerSecond / LISTS_PER_SECOND)
   if (limited !== undefined) throw refusal(RPC_CODES.rateLimited, limited)
-  const found = await new UserRunSearch(deps, asker, query).newest()
+  const search = new UserRunSearch(deps, asker, query)
+  const found = await search.newest()
+  const reports = await search.reportsOfFailed(found)
   // Like a status, a row has no tags and no details of its error. Tags are not secret, though: the
   // user may filter by any of them.
   const runs = found.map((run) => ({
     ...run,
     tags: {},
-    error: run.error && users.errors.text(run.error),
+    error: users.errors.ofJob({ ...reports.get(run.id), ...run }, queue, run.id),
   }))
   const page = encodeJson({ runs, cursor: null })
   return { answer: encodeRpcResponse(request.u, new Map([[command.name, page]]), [], null) }
@@ -109,6 +113,15 @@ class UserRunSearch {
     return [...this.#found.values()].sort(newestFirst).slice(0, this.#query.limit)
   }
 
+  /** A list has only the texts of errors. A report also tells whether users may read them. */
+  async reportsOfFailed(runs: readonly ListedRun[]): Promise<Map<string, JobReport>> {
+    const ids = runs.filter(({ state }) => state === 'failed').map(({ id }) => id)
+    if (ids.length === 0) return new Map()
+    const kwargs = { queue_name: workflowQueue(this.#query.workflow), job_ids: ids }
+    const reports = await this.#call<JobReport[]>(STATUS, kwargs)
+    return new Map(reports.map((report) => [report.job_id, report]))
+  }
+
   async #searchGrantedTags(): Promise<void> {
     const asked = this.#query.tags ?? {}
     const tags = { ...this.#asker.login.tags, ...asked }
@@ -120,7 +133,8 @@ class UserRunSearch {
     let missing = this.#query.limit
     let cursor: string | undefined
     for (const limit of [missing, FURTHER_RUNS_MAX]) {
-      const page = await this.#read({ ...this.#query, ...filter, limit, cursor })
+      const query: RunQuery = { ...this.#query, ...filter, limit, cursor }
+      const page = await this.#call<RunPage>(LIST, { query })
       this.#hasSeenRuns ||= page.runs.length > 0
       for (let at = 0; at < page.runs.length && missing > 0; at += ASKED_AT_ONCE) {
         if (this.#asker.hasEnded()) return true
@@ -150,20 +164,20 @@ class UserRunSearch {
    * The request is a new one, so that no option of the user's can publish its unfiltered result. It
    * does not end with the connection, so a page that closes leaves no failed call.
    */
-  async #read(query: RunQuery): Promise<RunPage> {
+  async #call<Result>(fun: string, kwargs: object): Promise<Result> {
     const { env, requests, users } = this.#deps
     const { login, source } = this.#asker
     const { connectionId, remote } = source.caller
-    const rights = new UserRights({ call: ['queue_job_list', LIST] })
+    const rights = new UserRights({ call: ['queue_job_list', fun] })
     const caller = users.callerOf({ ...login.user }, rights, connectionId ?? '', remote ?? '')
-    const cmds = [{ name: COMMAND, fun: LIST, kwargs: { query } }]
+    const cmds = [{ name: COMMAND, fun, kwargs }]
     const text = JSON.stringify({ role: 'rpc', u: env.random.ulid(), cmds })
     const own = { caller, inFlight: new LinkedList<object>(), origin: source.origin }
     const answer = await new Promise<string>((respond) =>
       requests.execute(decodeRpcRequest(JSON.parse(text), text), own, respond),
     )
     try {
-      return resultIn(answer, COMMAND) as RunPage
+      return resultIn(answer, COMMAND) as Result
     } catch (error) {
       throw refusal(RPC_CODES.overloaded, users.errors.hide(errorLine(error)))
     }

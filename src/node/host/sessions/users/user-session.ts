@@ -36,7 +36,7 @@ interface ServingSession extends Subscriber, RequestSource {
   serve(frame: Frame, text: string): void
   refuse(frame: Frame, error: unknown): void
   malformed(error: Error): void
-  answer(u: string, text: string): void
+  answer(request: RpcRequest, text: string): void
   /** Ends a subscription or a presence watch, and sends the notice. */
   endSubscription(id: string, notice: string): void
   disconnect(reason: string, code: number): void
@@ -138,7 +138,7 @@ export class UserSession implements UserConnection {
       login: this.login,
       source: this.#session,
       hasEnded: () => this.#isEnded,
-      respond: (text) => this.#session.answer(request.u, text),
+      respond: (text) => this.#session.answer(request, text),
     })
   }
 

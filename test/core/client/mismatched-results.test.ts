@@ -1,0 +1,86 @@
+/** A result that does not fit its contract fails its call or its job, and nothing of it leaves. */
+import { inspect } from 'node:util'
+import * as v from 'valibot'
+import { describe, expect, it } from 'vitest'
+import { z } from 'zod'
+import { defineContract, type StandardSchema } from '../../../src/index.ts'
+import { createTestFabric } from '../../../src/testing.ts'
+
+const ROW = { name: 'Ada', hash: 'hunter2' }
+const WRONG: readonly unknown[] = [
+  [ROW],
+  { name: ROW },
+  { name: 7, hash: ROW.hash },
+  ROW.hash,
+  null,
+]
+const user = z.object({ name: z.string() })
+const SCHEMAS: Record<string, StandardSchema> = {
+  zod: user,
+  'valibot, whose issues quote the value': v.object({ name: v.string() }),
+  'an asynchronous schema': user.refine(async () => true),
+}
+
+describe.each(Object.entries(SCHEMAS))('with %s', (_, schema) => {
+  it('no caller and no follower gets a result that does not fit', async () => {
+    const params = [z.number()] as const
+    const contract = defineContract({
+      functions: {
+        one: { params, returns: schema },
+        parts: { params, yields: schema },
+        rows: { params: [], returns: schema },
+      },
+      queues: { jobs: { payload: z.number(), result: schema } },
+      workflows: { flow: { input: z.number(), result: schema } },
+    })
+    const settings = { enableDefaultQueue: true }
+    using fabric = await createTestFabric({ nodes: 2, seed: 1, settings, contract })
+    const node = fabric.node(1).untyped
+    let attempts = 0
+    const resultAt = (at: unknown) => (attempts++, at === -1 ? ROW : WRONG[Number(at)])
+    node.register('one', resultAt)
+    node.register('parts', function* (at: number) {
+      yield resultAt(at)
+    })
+    node.register('rows', function* () {
+      yield [ROW]
+    })
+    await fabric.settle(node.declareQueue('jobs'))
+    node.consume('jobs', ({ payload }) => resultAt(payload), { onError() {} })
+    const flow = node.workflow(
+      'flow',
+      async (run, at) => {
+        await run.sleep('pause', 60_000)
+        return resultAt(at)
+      },
+      { onError() {} },
+    )
+    await fabric.settle(flow.ready)
+    await fabric.until(() => fabric.converged(), 10_000)
+    const client = (await fabric.client(0)).untyped
+    const ways: ((at: number) => Promise<unknown>)[] = [
+      (at) => node.call('one', at),
+      (at) => client.call('one', at),
+      async (at) => ((await client.call('parts', at)) as unknown[])[0],
+      async (at) => (await Array.fromAsync(client.stream('parts', at)))[0],
+      async (at) => (await client.submit('jobs', at)).result(),
+      async (at) => (await client.workflows.start('flow', at)).result(),
+    ]
+    const seen = async (work: Promise<unknown>) =>
+      inspect(
+        await fabric.settle(
+          work.catch((error) => error),
+          120_000,
+        ),
+        { depth: 10 },
+      )
+    for (const way of ways) {
+      expect(await seen(way(-1))).toBe("{ name: 'Ada' }")
+      for (const at of WRONG.keys())
+        expect(await seen(way(at))).toMatch(/^(?!.*hunter2).*does not fit the contract/s)
+    }
+    expect(attempts).toBe(ways.length * (1 + WRONG.length))
+    for (const call of [() => client.call('rows'), () => Array.fromAsync(client.stream('rows'))])
+      expect(await seen(call())).toMatch(/^(?!.*hunter2).*does not fit the contract/s)
+  })
+})
