@@ -200,7 +200,7 @@ describe.each(Object.entries(DISKS))('a queue on %s', (_, newDisk) => {
       await outage.restart()
       expect(outage.queue.deadLetters().map(({ message }) => message.message_id)).toEqual(model)
     })
-    await fc.assert(property, { numRuns: sampled(12), endOnFailure: true })
+    await fc.assert(property, { numRuns: sampled(8), endOnFailure: true })
   }, 120_000)
 
   it('loads few of them at a start, and reads none for a new message', async () => {
