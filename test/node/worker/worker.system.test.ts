@@ -371,7 +371,9 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     const OWN = 'queue IN (SELECT number FROM mpreg.queue WHERE cluster = $1)'
     async function keptAfter(days: number, options: DatabaseWorkerOptions): Promise<number> {
       await sql(`UPDATE mpreg.job SET ended = now() - interval '${days} days' WHERE ${OWN}`)
-      await (await newWorker({ clusterId, ...options })).work(AMPLE)
+      const worker = await newWorker({ clusterId, ...options })
+      worker.workflow('echo', () => null)
+      await worker.work(AMPLE)
       return (await sql(`SELECT FROM mpreg.job WHERE ${OWN}`)).rows.length
     }
     const node = await startNode(server.url, { clusterId, jobOutcomeSeconds: 7 * 86_400 })
@@ -383,6 +385,8 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     expect(await keptAfter(6, {})).toBe(1)
     expect(await keptAfter(6, { jobOutcomeSeconds: 60 })).toBe(1)
     expect(await keptAfter(20, { jobOutcomeSeconds: 30 * 86_400 })).toBe(1)
+    expect(await keptAfter(29, {})).toBe(1)
+    await expect.poll(() => keptAfter(31, {}), { timeout: 30_000 }).toBe(0)
   })
 
   it('works without a time limit until it is closed, and a node goes on with its run', async () => {
