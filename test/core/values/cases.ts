@@ -163,6 +163,12 @@ const TOPICS: Readonly<Record<string, Case>> = {
       (topic, receive) => stage.node.subscribe(topic, receive as never),
       (topic) => hand((value, headers) => stage.api.publish(topic, value, headers)),
     ),
+  publishAndWait: (stage) =>
+    published(
+      stage,
+      (topic, receive) => stage.node.subscribe(topic, receive as never),
+      (topic) => hand((value, headers) => stage.node.publishAndWait(topic, value, headers)),
+    ),
   subscribe: (stage) =>
     published(
       stage,

@@ -70,6 +70,15 @@ it.each(['stop', 'crash'] as const)('is refused after a %s of the stored queue',
   expect(await waiting()).toEqual(['kept'])
 })
 
+it.each([{ priority: 9 }, { weight: 2 }])(
+  'refuses a route that would ignore %o',
+  async (option) => {
+    const { fabric } = await withRoute(false)
+    const routing = fabric.node(0).anywhere.queues.routeTopic('bills.#', 'orders', option)
+    await expect(fabric.settle(routing)).rejects.toThrow('strategy')
+  },
+)
+
 it('learns of a refusal in a cluster beyond the next one', async () => {
   const { fabric, routed } = await createFederation({
     nodes: { east: 1, middle: 1, west: 1 },

@@ -1,6 +1,7 @@
 /** The functions that route topics to queues, so that publications on them are enqueued. */
 
 import { andThen } from '../front/and-then.ts'
+import { checkShare, checkShareIsUsed } from '../registry/route-sharing.ts'
 import type { Operation } from '../service/operation.ts'
 import { operation } from '../service/operation.ts'
 import type { FabricAccess, QueueFunctionsDeps } from '../serving/fabric-access.ts'
@@ -14,6 +15,8 @@ export function topicFunctions(
     operation('queue_route_topic', (input, call) => {
       const { delivery_guarantee, local_only, queue_name, topic_pattern, ...share } = input
       rights?.demandRoute(call.caller, topic_pattern)
+      checkShare(share)
+      checkShareIsUsed(share)
       const kwargs = () => ({ topic_pattern, delivery_guarantee, ...share })
       return access.at(queue_name, local_only, call, kwargs, () =>
         andThen(

@@ -57,6 +57,17 @@ export function checkShare({ priority, strategy, weight }: RouteShare): void {
   }
 }
 
+/** @throws {QueueRouteError} If a new route has an option that its strategy does not use. */
+export function checkShareIsUsed({ priority, strategy, weight }: RouteShare): void {
+  if (priority !== 0 && strategy !== 'priority_weighted') {
+    throw new QueueRouteError(
+      "the priority of a route chooses among queues, and needs the strategy 'priority_weighted'",
+    )
+  }
+  if (weight !== 1 && strategy === 'fanout_all')
+    throw new QueueRouteError("the weight of a route needs a strategy, such as 'round_robin'")
+}
+
 export class RouteSharing {
   readonly #random: Pick<Random, 'next'>
   readonly #queues: SharingQueues

@@ -245,13 +245,11 @@ describe('a step such as 0/15', () => {
 })
 
 describe('a schedule with an abbreviation as its time zone', () => {
-  it('keeps its times, and the place that it means is logged once', async () => {
+  it('is refused, and a stored one keeps its times', async () => {
     const env = createVirtualEnv({ seed: 1 })
-    const lines: string[] = []
-    const scope = { ...env.log, warn: (line: string) => void lines.push(line) }
     const dueAt: unknown[] = []
     const schedules = new Schedules({
-      env: { ...env, log: { ...env.log, scope: () => scope } },
+      env,
       send(_queue, _schedule, { headers }) {
         dueAt.push(headers?.due_at)
         return sendResult(env.clock, 'id', null)
@@ -260,16 +258,11 @@ describe('a schedule with an abbreviation as its time zone', () => {
     })
     const british = { ...nightly, cron: '0 9 * * *', time_zone: 'BST' }
     schedules.restore('jobs', [{ ...british, dueMs: Date.parse('2023-11-15T03:00Z') }])
-    schedules.add('jobs', british)
-    schedules.add('other', { ...nightly, cron: '0 0 1 1 *', time_zone: 'PST' })
+    expect(() => schedules.add('jobs', british)).toThrow(/"BST" is an ambiguous.*Asia\/Dhaka/)
 
     await env.advance(2 * DAY_MS)
 
     expect(dueAt).toEqual(['2023-11-15T03:00:00.000Z', '2023-11-16T03:00:00.000Z'])
-    expect(lines).toEqual([
-      expect.stringContaining('"BST", which means Asia/Dhaka'),
-      expect.stringContaining('"PST", which means America/Los_Angeles'),
-    ])
   })
 })
 

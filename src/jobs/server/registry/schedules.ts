@@ -127,8 +127,6 @@ export class Schedules {
   readonly #busy = new Map<string, Cancel | undefined>()
   /** The ticks whose failure has been logged. */
   readonly #failed = new WeakSet<StoredSchedule>()
-  /** The abbreviated time zones that have been logged. */
-  readonly #zonesLogged = new Set<string>()
   #cancel: Cancel | undefined
   /**
    * The wall clock minus the monotonic clock. A decrease means that the wall clock was set back.
@@ -168,6 +166,12 @@ export class Schedules {
         `a schedule needs a name of 1 to ${NAME_CHARACTERS_MAX} characters, got ${name.length}`,
       )
     }
+    const place = placeOfAbbreviation(init.time_zone)
+    if (place !== undefined) {
+      throw new QueueScheduleError(
+        `schedule ${name}: the time zone ${JSON.stringify(init.time_zone)} is an ambiguous abbreviation; name the place that you mean, such as '${place}'`,
+      )
+    }
     const dueMs = hasSameTimes(init, known) ? known?.dueMs : nextDue(init, this.nowMs())
     if (dueMs === undefined) {
       throw new QueueScheduleError(
@@ -180,7 +184,6 @@ export class Schedules {
         `queue ${queue} has reached its limit of ${SCHEDULES_MAX} schedules; remove some with queue_unschedule`,
       )
     }
-    this.#logAbbreviation(init)
     return { ...init, options: withScheduledMs(init.options, this.nowMs()), dueMs }
   }
 
@@ -437,21 +440,11 @@ export class Schedules {
   #isStillKnown(schedule: StoredSchedule): boolean {
     try {
       nextDue(schedule, schedule.dueMs)
-      this.#logAbbreviation(schedule)
       return true
     } catch (error) {
       this.#log.warn(`schedule dropped: ${errorLine(error)}`)
       return false
     }
-  }
-
-  #logAbbreviation({ name, time_zone: zone }: ScheduleInit): void {
-    const place = this.#zonesLogged.has(zone) ? undefined : placeOfAbbreviation(zone)
-    if (place === undefined) return
-    this.#zonesLogged.add(zone)
-    this.#log.warn(
-      `schedule ${name} has the time zone ${JSON.stringify(zone)}, which means ${place} here. Abbreviations are ambiguous, so name the place that you mean`,
-    )
   }
 
   /** Stores the schedules. If that fails, they are stored with the next change. */
