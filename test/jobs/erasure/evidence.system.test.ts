@@ -5,6 +5,7 @@ import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { createTimeLapse } from '../../observe/monitoring/time-lapse.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
+import { mpreg } from '../../support/run-mpreg.ts'
 import { useDatabase } from '../database-client/database.ts'
 import { eventually, inSqlite } from '../encryption/nodes.ts'
 import { readable } from '../personal-data/markers.ts'
@@ -108,4 +109,21 @@ describe.runIf(isPostgresNeeded)('in PostgreSQL', () => {
       expectOnlyKept(await stored())
     },
   )
+
+  it('erases them through a command that has only the database', async () => {
+    const databaseUrl = await database.another()
+    const replica = await start({ databaseUrl })
+    await failSomeWork(replica)
+    await replica.stop()
+    for (const words of [
+      'tags erase customer=c-17',
+      'queue job-erase workflow.deliver --input job_id=named',
+    ]) {
+      const ended = await mpreg(['act', ...words.split(' '), '--yes'], {
+        DATABASE_URL: databaseUrl,
+      })
+      expect(ended).toMatchObject({ code: 0 })
+    }
+    expectOnlyKept(readable(await dumpOf({ ...database.server, url: databaseUrl })))
+  })
 })

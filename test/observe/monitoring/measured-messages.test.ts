@@ -65,7 +65,11 @@ describe('messages', () => {
     const [handled] = await world.rowsOf('images', 'program')
     expect(handled).toMatchObject({ operation: 'handle', program: 'resizer', failures: 3 })
     expect(Object.values(handled?.errors ?? {})).toEqual([
-      { count: 3, example: 'nobody acknowledged it in time (message image-666)' },
+      {
+        count: 3,
+        example: 'nobody acknowledged it in time (message image-666)',
+        owner: [expect.any(String)],
+      },
     ])
   })
 })

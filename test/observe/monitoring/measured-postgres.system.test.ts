@@ -38,7 +38,7 @@ it.runIf(isPostgresNeeded)(
       .poll(() => cellOf('handle'), { timeout: 40_000 })
       .toMatchObject({ count: 2, failures: 1 })
     expect(Object.values(cellOf('handle')?.errors ?? {})).toEqual([
-      { count: 1, example: `the server is busy (message ${id})` },
+      { count: 1, example: `the server is busy (message ${id})`, owner: [expect.any(String)] },
     ])
     expect(cellOf('handle')?.wait).toBeDefined()
     expect(cellOf('send')).toMatchObject({ count: 1 })

@@ -3,14 +3,14 @@ import { forNodes } from '../../../core/rpc/index.ts'
 import { openMemoryStorage, type QueueStorage } from '../../storage/index.ts'
 import type { Tags } from '../../wire/index.ts'
 import { Erasures } from '../erasure/erasures.ts'
-import { type EvidenceRequest, eraseEvidence } from '../erasure/evidence-erasure.ts'
+import type { EvidenceRequest } from '../erasure/evidence-erasure.ts'
 import { followEvidenceRequests } from '../erasure/evidence-requests.ts'
 import { queueStorageOf } from '../front/queue-storage.ts'
 import type { JobService } from '../service/job-service.ts'
 import { type Operation, operation, operationAtQueue } from '../service/operation.ts'
 import type { FabricAccess, QueueFunctionsDeps } from '../serving/fabric-access.ts'
 import { FOREIGN_QUEUES, foreignQuestions } from './foreign-questions.ts'
-import { evidenceOfNodes } from './node-evidence.ts'
+import { eraseEvidenceFromNode } from './node-evidence.ts'
 
 const CALL = { timeoutMs: 10_000 }
 
@@ -24,8 +24,8 @@ export function createErasures(
     opened ??= queueStorageOf(host) ?? openMemoryStorage()
     return opened
   }
-  const evidence = async (request: EvidenceRequest) =>
-    eraseEvidence(request, await evidenceOfNodes(host, access.joined?.fabric))
+  const evidence = (request: EvidenceRequest) =>
+    eraseEvidenceFromNode(host, access.joined?.fabric, request)
   function followRequests() {
     const shared = storage()
     if (!('shared' in shared)) return undefined

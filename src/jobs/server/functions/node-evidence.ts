@@ -4,17 +4,39 @@ import { ownCall, ownCaller } from '../../../core/rpc/index.ts'
 import { localEvidencePairs } from '../../../core/storage/index.ts'
 import type { ErrorSurvey } from '../../../core/telemetry/index.ts'
 import { type FunctionEntry, RawJson, REPORT_FUNCTION } from '../../../core/wire/index.ts'
-import type { EvidencePlaces } from '../erasure/evidence-erasure.ts'
+import type { PostgresQueueStorage } from '../../storage/index.ts'
+import {
+  type EvidencePlaces,
+  type EvidenceRequest,
+  eraseEvidence,
+} from '../erasure/evidence-erasure.ts'
+import { requestEvidenceErasure } from '../erasure/evidence-requests.ts'
 import { queueStorageOf } from '../front/queue-storage.ts'
 
 const SURVEY_MS = 10_000
 /** A node rewrites its whole file before it answers. */
 const ERASURE_MS = 600_000
 
-export async function evidenceOfNodes(
+/** Like `eraseEvidence`. A passive node has no links, so it asks the others as a client does. */
+export async function eraseEvidenceFromNode(
   host: SystemHost,
   fabric: FabricHost | undefined,
-): Promise<EvidencePlaces> {
+  request: EvidenceRequest,
+): Promise<boolean> {
+  if (!host.isPassive) return eraseEvidence(request, await placesOf(host, fabric))
+  const own = host.work?.erasures.holder
+  await eraseEvidence(request, {
+    pairs: undefined,
+    surveyNodes: async (work) => (own ? [await own.survey(work)] : []),
+    async eraseAtNodes(erasure) {
+      await own?.erase(erasure)
+      return []
+    },
+  })
+  return requestEvidenceErasure(host.env, (host.storage() as PostgresQueueStorage).shared, request)
+}
+
+async function placesOf(host: SystemHost, fabric: FabricHost | undefined): Promise<EvidencePlaces> {
   const { env, settings, work } = host
   const own = work?.erasures.holder
   const storage = queueStorageOf(host)
