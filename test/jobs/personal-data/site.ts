@@ -61,7 +61,7 @@ export async function startSite({ clientOptions, nodeOptions, settings, storage 
       otlpEndpoint: traces.url,
       tracingSampleRatio: 1,
       persistenceConfig: postgres
-        ? { mode: 'postgres', postgresUrl: postgres.url, dataDir }
+        ? { mode: 'postgres', postgresUrl: postgres.url }
         : { mode: 'sqlite', dataDir },
       alerting: {
         channels: [{ channel_id: 'hook', backend: 'webhook', config: { webhook_url: alerts.url } }],
