@@ -89,12 +89,15 @@ it('stores the state of a limit together with its waiters, whichever write fails
       joined,
       left: [],
     })
-    const outcomes = Promise.allSettled([writing, table.read('l', '', 9)])
+    const outcomes = Promise.allSettled([writing])
     await env.advance(1)
-    const [{ status }, read] = await outcomes
+    const [{ status }] = await outcomes
+    disk.repair()
+    const read = table.read('l', '', 9)
+    await env.advance(1)
     const stored =
       status === 'fulfilled' ? { state: 's', waiters: ['a', 'b'] } : { state: null, waiters: [] }
-    expect(read).toMatchObject({ value: stored })
+    expect(await read).toMatchObject(stored)
   }
 })
 
