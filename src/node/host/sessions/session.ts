@@ -424,10 +424,10 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     return this.#userErrors?.failure(error.toObject()) ?? error.toObject()
   }
 
-  /** Returns the line of an error as this client may see it. These classes describe its frame. */
+  /** Returns the line of an error as this client may see it. */
   #shownLine(error: unknown): string {
     const line = errorLine(error)
-    const isOwn = error instanceof FrameError || error instanceof TopicRefusedError
+    const isOwn = ABOUT_FRAME.some((kind) => error instanceof kind)
     if (isOwn || this.#userErrors === undefined) return line
     return messageForUsers(error) ?? this.#userErrors.hide(line)
   }
@@ -506,6 +506,9 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     this.#deps.records.warnOnce(kind, this.label, line)
   }
 }
+
+/** These errors describe only the client's own frame, so a user may read them. */
+const ABOUT_FRAME = [FrameError, MessageTooLargeError, TopicRefusedError]
 
 /** The maximum number of characters of an unknown role that are echoed in the reply. */
 const ROLE_SHOWN_MAX = 100
