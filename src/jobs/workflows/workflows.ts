@@ -38,6 +38,8 @@ export class ClientWorkflows implements WorkflowClient {
   readonly #client: WorkflowsClient
   /** The declarations that are under way, so that `start` can follow `workflow` at once. */
   readonly #declaring = new Map<string, Promise<unknown>>()
+  /** The errors of the declarations that were refused for lack of a storage. */
+  readonly #unstored = new Map<string, unknown>()
   readonly fork: WorkflowControl['fork']
   readonly previewFork: WorkflowControl['previewFork']
   readonly pauseSchedule: WorkflowControl['pauseSchedule']
@@ -63,7 +65,11 @@ export class ClientWorkflows implements WorkflowClient {
 
   /** Lets requests for a workflow wait until its worker has declared the queue. */
   declaring(workflow: string, ready: Promise<void>): void {
-    const forget = () => this.#declaring.delete(workflow)
+    this.#unstored.delete(workflow)
+    const forget = (error?: unknown) => {
+      this.#declaring.delete(workflow)
+      if (thrownClassOf(error) === 'NoStorageError') this.#unstored.set(workflow, error)
+    }
     this.#declaring.set(workflow, ready.then(forget, forget))
   }
 
@@ -75,7 +81,12 @@ export class ClientWorkflows implements WorkflowClient {
   async start(name: string, input: unknown, options: StartOptions = {}): Promise<RunHandle> {
     checkWorkflowOptions('start', options)
     const { id: messageId, ...others } = copyValue(withPinnedTransaction(options), KEEP_INSTANCES)
-    return this.#submit(name, copyValue(input), { ...others, messageId })
+    const started = this.#submit(name, copyValue(input), { ...others, messageId })
+    if (this.#declaring.size + this.#unstored.size === 0) return started
+    // The advice to define the workflow would mislead an application that has defined it.
+    return started.catch((error: unknown) => {
+      throw error instanceof WorkflowNotFoundError ? (this.#unstored.get(name) ?? error) : error
+    })
   }
 
   async startOrSignal(

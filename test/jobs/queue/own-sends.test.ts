@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { CALL_LABEL, RawJson } from '../../../src/core/wire/index.ts'
 import type { Client } from '../../../src/index.ts'
+import { lifecycleOf } from '../../../src/node/app/index.ts'
 import { measuredFabric } from '../../support/measured-fabric.ts'
 
 type Sender = Pick<Client, 'send'>
@@ -102,6 +103,8 @@ describe("a node's own sends", () => {
     await fabric.advance(2_000)
     sender.call('slow').catch(() => {})
     await fabric.advance(100)
+    // Without the wait for calls, the node closes its queues and then lingers for this request.
+    lifecycleOf(owner).skipCallWait()
     void fabric.stopping(0)
     await fabric.advance(400)
     await expect(fabric.settle(sender.send('mails', 1))).rejects.toMatchObject({

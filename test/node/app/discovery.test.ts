@@ -330,7 +330,10 @@ describe('discovery', () => {
 
   it('does not start with rules that contradict each other', async () => {
     await expect(
-      start({ discoveryPolicyRules: [{ namespace: 'a' }, { namespace: 'a' }] }),
+      start({
+        discoveryPolicyEnabled: true,
+        discoveryPolicyRules: [{ namespace: 'a' }, { namespace: 'a' }],
+      }),
     ).rejects.toThrow('rules[1].namespace duplicate: a')
   })
 })

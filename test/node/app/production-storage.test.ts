@@ -50,6 +50,7 @@ const CREATIONS: [string, (node: Node) => Promise<unknown>][] = [
 describe('a node without a storage', () => {
   it.for<[string, (node: Node) => Promise<unknown>]>([
     ...CREATIONS,
+    ['a run', (node) => node.workflow('order', () => 1) && node.workflows.start('order', null)],
     ['a call of queue_create', (n) => n.callWith({ kwargs: { queue_name: 'a' } }, 'queue_create')],
   ])('refuses %s', async ([, create]) => {
     const node = await started({ enableDefaultQueue: true })

@@ -45,7 +45,11 @@ it.for([1, 2].flatMap((nodes) => [0, 2, 30].map((drainSeconds) => ({ nodes, drai
   async ({ drainSeconds, nodes }) => {
     using world = await setUp(nodes, { drainSeconds })
     const { fabric, node } = world
-    const callers = [node, fabric.node(nodes - 1), await fabric.client(0)]
+    const callers: { call(fun: string, ms: number): Promise<unknown> }[] = [
+      node,
+      fabric.node(nodes - 1),
+      await fabric.client(0),
+    ]
     const calls = callers.map((caller) => outcomeOf(caller.call('transfer', 8_000)))
     await world.run(500)
 
