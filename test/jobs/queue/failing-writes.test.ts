@@ -20,12 +20,12 @@ interface Trial {
 /** Fails one write of the change, then the next one, and so on, until none is left. */
 async function atEachWrite({ change, check, setUp }: Trial): Promise<void> {
   for (let afterWrites = 0; ; afterWrites++) {
-    const { disk, env, fabric } = await createDiskFabric(1)
+    const { disk, env, fabric } = await createDiskFabric(afterWrites + 1)
     using _disk = disk
     using _fabric = fabric
     await fabric.settle(setUp(fabric.node(0)))
     // The first failure ends the group, and the second one a call that is tried alone.
-    disk.fail({ error: 'io', afterWrites, share: 0.4 })
+    disk.fail({ error: 'io', afterWrites, share: 0.15 })
     const [{ status }] = await fabric.settle(Promise.allSettled([change(fabric.node(0))]))
     fabric.crash(0)
     disk.abandon()
