@@ -120,9 +120,9 @@ describe.runIf(isPostgresNeeded)('in PostgreSQL', () => {
       'queue job-erase workflow.deliver --input job_id=named',
     ]) {
       const ended = await mpreg(['act', ...words.split(' '), '--yes'], {
-        DATABASE_URL: databaseUrl,
+        MPREG_URL: databaseUrl,
       })
-      expect(ended).toMatchObject({ code: 0 })
+      expect(ended.code, ended.stderr).toBe(0)
     }
     expectOnlyKept(readable(await dumpOf({ ...database.server, url: databaseUrl })))
   })

@@ -178,8 +178,8 @@ async function plantRefusals({ connect, node }: Site, start: object): Promise<vo
   const refused = await node.workflows.start('count', M.refusedInput, start)
   await expect(refused.result()).rejects.toThrow(M.refusedInput)
   const run = await node.workflows.start('count', 1, start)
-  for (const value of [M.refusedSignal, 2]) await run.signal('add', value)
-  expect(await run.result()).toBe(2)
+  await run.signal('add', M.refusedSignal)
+  await expect(run.result()).rejects.toThrow(M.refusedSignal)
 }
 
 async function plantChat({ node }: Site, start: object): Promise<void> {
