@@ -147,7 +147,7 @@ describe.each(Object.entries(DISKS))('a queue on %s', (_, newDisk) => {
       let sent = 0
       const without = (ids: readonly string[]) => [...new Set(model).difference(new Set(ids))]
       const died = (ids: string[]) => {
-        model = [...without(ids), ...ids].slice(-(max ?? Infinity))
+        model = [...without(ids), ...ids].slice(-(max ?? Number.POSITIVE_INFINITY))
       }
       for (const { kind, n } of [{ kind: 'fail', n: 1_400 }, ...all]) {
         const { durably, erasure, moves, operations } = outage.queue
@@ -168,7 +168,11 @@ describe.each(Object.entries(DISKS))('a queue on %s', (_, newDisk) => {
         } else if (kind === 'erase') {
           const customer = `c${n % 5}`
           const meant = model.filter((id) => customerOf(id) === customer)
-          const selection = { tags: { customer }, untilMs: Infinity, isDryRun: false }
+          const selection = {
+            tags: { customer },
+            untilMs: Number.POSITIVE_INFINITY,
+            isDryRun: false,
+          }
           expect((await erasure.eraseMessages(selection)).deadLetters).toBe(meant.length)
           model = without(meant)
         } else if (kind === 'replace') {
@@ -180,7 +184,7 @@ describe.each(Object.entries(DISKS))('a queue on %s', (_, newDisk) => {
           await operations.removeLetters([`m${sent++}`])
           model = without([id])
         } else if (kind === 'move') {
-          const batch = (await moves?.next(n, Infinity)) ?? []
+          const batch = (await moves?.next(n, Number.POSITIVE_INFINITY)) ?? []
           expect(batch.map(({ message }) => message.message_id)).toEqual(model.slice(0, n))
           await moves?.moved(batch)
           model = model.slice(n)

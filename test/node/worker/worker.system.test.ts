@@ -385,6 +385,8 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     expect(await keptAfter(6, {})).toBe(1)
     expect(await keptAfter(6, { jobOutcomeSeconds: 60 })).toBe(1)
     expect(await keptAfter(20, { jobOutcomeSeconds: 30 * 86_400 })).toBe(1)
+    const stored = `${limitsOf} AND value LIKE '%${30 * 86_400}%'`
+    await expect.poll(async () => (await sql(stored)).rows, { timeout: 30_000 }).toHaveLength(1)
     expect(await keptAfter(29, {})).toBe(1)
     await expect.poll(() => keptAfter(31, {}), { timeout: 30_000 }).toBe(0)
   })

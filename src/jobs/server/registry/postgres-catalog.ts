@@ -101,7 +101,7 @@ export class PostgresCatalog implements QueueCatalog {
   constructor(deps: PostgresCatalogDeps, config: QueuesConfig) {
     const { clock, log } = deps.env
     this.#deps = deps
-    this.#retention = deps.retention ?? SharedRetention.ofNode(config.outcomes)
+    this.#retention = deps.retention ?? new SharedRetention('nodes', config.outcomes ?? {})
     this.#messageCounts = new DutyCycle(clock, COUNT_MESSAGES_SHARE, COUNT_MESSAGES_PAUSE_MS_MAX)
     this.#surveys = new DutyCycle(clock, COUNT_MESSAGES_SHARE, COUNT_MESSAGES_PAUSE_MS_MAX)
     this.#jobCounts = new DutyCycle(clock, COUNT_JOBS_SHARE, 6 * PRUNE_MS)

@@ -30,13 +30,8 @@ export class SharedRetention {
   ) {
     this.#stored = known
     this.#kind = kind
-    this.#own = { seconds, countMax }
-  }
-
-  /** A node's settings do not tell a written time from the default, so equal means unwritten. */
-  static ofNode({ countMax, seconds } = OUTCOME_SETTINGS): SharedRetention {
-    const isWritten = seconds !== OUTCOME_SETTINGS.seconds
-    return new SharedRetention('nodes', { countMax, seconds: isWritten ? seconds : undefined })
+    // Settings do not tell a written time from the default, so an equal one counts as unwritten.
+    this.#own = { seconds: seconds === OUTCOME_SETTINGS.seconds ? undefined : seconds, countMax }
   }
 
   /** The limits by which this process prunes, as far as it knows the stored ones. */
@@ -56,6 +51,12 @@ export class SharedRetention {
     }
   }
 
+  /** Workers are separate programs, so one without limits has nothing to replace another's with. */
+  get textToStore(): string | null {
+    const text = JSON.stringify(this.#own)
+    return this.#kind === 'workers' && text === '{}' ? null : text
+  }
+
   /**
    * Notes what the database has, and stores the own limits once. Rejects with `StorageError` if
    * that fails.
@@ -65,10 +66,8 @@ export class SharedRetention {
     const stored = JSON.parse(text ?? '{}') as Record<string, WrittenRetention>
     for (const [kind, limits] of Object.entries(stored)) this.#stored.set(kind, limits)
     if (this.#isPublished) return
-    const own = JSON.stringify(this.#own)
-    // Workers are separate programs, so one without limits leaves those of another.
-    const isSilent = this.#kind === 'workers' && own === '{}'
-    if (!isSilent && own !== JSON.stringify(stored[this.#kind] ?? {})) {
+    const own = this.textToStore
+    if (own !== null && own !== JSON.stringify(stored[this.#kind] ?? {})) {
       await store.storeRetention(this.#kind, own)
       this.#stored.set(this.#kind, this.#own)
     }

@@ -11,7 +11,7 @@ import type { FailureLimits } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
 import { HAS_TICKET } from './functions/fragments.ts'
 import { inSlotStages } from './job-slots.ts'
-import { MAY_PRUNE_JOBS } from './job-statements.ts'
+import { MAY_PRUNE_JOBS, RETENTION } from './job-statements.ts'
 import { limitsNamespace } from './limits.ts'
 import { NEXT_DUE, type ServedQueueNames } from './statements/next-due.ts'
 import { hasRow } from './statements/poll.ts'
@@ -25,6 +25,8 @@ interface IdleQuestion extends ServedQueueNames {
   readonly erasures: string
   /** Whether the queue of the limits exists. Without it, no process serves them. */
   readonly keepsLimits: boolean
+  /** The limits that the worker has to store for the other processes, as JSON. */
+  readonly ownRetention: string | null
 }
 
 /** The limits on the ended jobs of one queue. */
@@ -75,6 +77,9 @@ const UPKEEP = [
     WHERE expires <= ${NOW_MS} OR value::json->>'dueMs' IS NOT NULL`)}`,
   MAY_PRUNE,
   MAY_PRUNE_JOBS,
+  `@ownRetention::text IS NOT NULL AND NOT EXISTS (
+      SELECT FROM mpreg.pair
+      WHERE namespace = ${RETENTION} AND key = 'workers' AND value = @ownRetention::text)`,
 ]
 
 /**

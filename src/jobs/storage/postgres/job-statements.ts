@@ -481,7 +481,7 @@ export const settleFailure = statement<OneJob & { endedMs: number; seconds: numb
 
 // --- pruning ---
 
-const RETENTION = "'retention of ' || @cluster::text"
+export const RETENTION = "'retention of ' || @cluster::text"
 
 export const storeRetention = statement<{ cluster: string; kind: string; limits: string }>(`
   INSERT INTO mpreg.pair (namespace, key, value) VALUES (${RETENTION}, @kind, @limits)

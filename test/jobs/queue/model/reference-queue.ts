@@ -253,7 +253,10 @@ export class ReferenceQueue {
     if (message.isReplaced || !this.config.enable_dead_letter_queue) return
     message.state = 'dead'
     this.#messages.push(message)
-    for (const oldest of this.in('dead').slice(0, -(this.config.dead_letters_max ?? Infinity)))
+    for (const oldest of this.in('dead').slice(
+      0,
+      -(this.config.dead_letters_max ?? Number.POSITIVE_INFINITY),
+    ))
       this.#remove(oldest, 'dead_letters_dropped')
   }
 

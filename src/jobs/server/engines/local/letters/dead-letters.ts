@@ -24,7 +24,7 @@ import type { Journal, QueuePlace } from '../storage/journal.ts'
 import { type CountKeys, LetterCounts } from './letter-counts.ts'
 import { PagedLetters } from './paged-letters.ts'
 
-export interface NumberedLetter {
+interface NumberedLetter {
   readonly letter: DeadLetter
   readonly number: number
 }

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { sampled } from '../../../../../../test/support/sampled.ts'
 import { HashBag } from './hash-bag.ts'
 
-it('a bag of hashes has each text until all its copies are deleted', () => {
+it('a bag of hashes has each text until all its copies are deleted', async () => {
   const texts = Array.from({ length: 40 }, (_, n) => `id-${n}`)
   const steps = fc.array(fc.tuple(fc.boolean(), fc.constantFrom(...texts)), { size: 'large' })
   const property = fc.property(steps, (changes) => {
@@ -21,5 +21,5 @@ it('a bag of hashes has each text until all its copies are deleted', () => {
     for (const text of model) bag.delete(text)
     expect(present()).toEqual([])
   })
-  fc.assert(property, { numRuns: sampled(200) })
+  await fc.assert(property, { numRuns: sampled(200) })
 })
