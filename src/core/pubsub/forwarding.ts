@@ -289,7 +289,8 @@ export class PubsubForwarding {
     for (const target of this.#plans.for(topic).targets) {
       const hop = this.#links.isConnected(target.nodeId) ? target.nodeId : this.#hopTo(target)
       const limit = hop === undefined ? undefined : this.#links.sizeLimit?.(hop)
-      if (limit !== undefined && limit.bytesMax < (lowest?.bytesMax ?? Infinity)) lowest = limit
+      if (limit !== undefined && limit.bytesMax < (lowest?.bytesMax ?? Number.POSITIVE_INFINITY))
+        lowest = limit
     }
     return lowest
   }

@@ -109,7 +109,7 @@ export class JobService {
     this.#caller = ownCaller(access.clusterId)
     this.#deadlines = new DeadlineQueue({ clock, timers, onExpire: (open) => open.expire() })
     this.add([
-      ...sendOperations(access, jobs, deps),
+      ...sendOperations(access, deps),
       ...jobOperations(access, jobs, deps),
       ...outputOperations(access, jobs, deps),
       ...repairOperations(access, jobs, env),

@@ -8,7 +8,6 @@ import { checkMessageId } from '../front/config.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
 import { rawOf } from '../front/message-format.ts'
 import { isRepeat } from '../front/send-result.ts'
-import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueAccess, SendInit } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { JobServiceDeps, Operation } from './operation.ts'
@@ -143,11 +142,7 @@ class Sender {
   }
 }
 
-export function sendOperations(
-  access: QueueAccess,
-  jobs: NodeJobs,
-  deps: JobServiceDeps,
-): Operation[] {
+export function sendOperations(access: QueueAccess, deps: JobServiceDeps): Operation[] {
   const { host } = deps
   const sender = new Sender(access, deps)
   const encode = (results: readonly QueueSendResult[]) =>

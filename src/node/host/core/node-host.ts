@@ -205,19 +205,7 @@ export class NodeHost {
       has: (name) => this.registry.has(name) || placement.knowsName(name),
       isComplete: () => placement.fabric?.usesHubs !== true,
     }
-    this.publications = new Publications({
-      env,
-      settings,
-      exchange: this.exchange,
-      tracer: deps.tracer,
-      keeper: () => this.systems.keeper,
-      middleware: this.publishMiddleware,
-      meters: this.meters,
-      work,
-      ownOrigin: () => this.originWithin(currentScope()?.site?.label),
-      refusals,
-      rights: visibility.rights,
-    })
+    this.publications = this.#createPublications(work)
     this.callMeters = work && this.#createCallMeters()
     this.errorAnswers = new ErrorAnswers(env.clock, this.work)
     this.executor = this.#createExecutor()
@@ -302,6 +290,22 @@ export class NodeHost {
   #limitError(): string | undefined {
     if (this.registry.size + this.exchange.subscriptionCount < OFFERED_MAX) return undefined
     return `this node has ${OFFERED_MAX} functions and subscriptions, which is the most that other nodes accept from one node. Use patterns, or add a node`
+  }
+
+  #createPublications(work: WorkTable | undefined): Publications {
+    return new Publications({
+      env: this.env,
+      settings: this.settings,
+      exchange: this.exchange,
+      tracer: this.tracer,
+      keeper: () => this.systems.keeper,
+      middleware: this.publishMiddleware,
+      meters: this.meters,
+      work,
+      ownOrigin: () => this.originWithin(currentScope()?.site?.label),
+      refusals: this.refusals,
+      rights: this.visibility.rights,
+    })
   }
 
   #createExchange(): TopicExchange {
