@@ -132,10 +132,8 @@ export function createPersistence({
     start() {
       if (config === null) return
       void measure()
-      cancels.push(
-        timers.every(SAVE_MS, () => save()),
-        timers.every(MEASURE_MS, () => measure()),
-      )
+      cancels.push(timers.every(SAVE_MS, () => save()))
+      cancels.push(timers.every(MEASURE_MS, () => measure()))
     },
     // Saves the catalog while it still contains the other nodes.
     drain() {

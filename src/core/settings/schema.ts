@@ -52,7 +52,6 @@ import {
   urlToken,
 } from './kinds.ts'
 import { namespaces } from './name-kinds.ts'
-import type { Place } from './report.ts'
 import {
   areaPolicy,
   linkCosts,

@@ -41,7 +41,8 @@ export {
   waitOf,
 } from './job-table.ts'
 export { lastPages } from './last-pages.ts'
-export { type LimitTable, LocalLimitTable } from './limit-table.ts'
+export type { LimitTable } from './limit-table.ts'
+export { LocalLimitTable } from './local-limit-table.ts'
 export { MemoryJobs } from './memory/jobs.ts'
 export { createMemoryData, openMemoryStorage } from './memory/storage.ts'
 export { sentMsOf } from './message-id.ts'

@@ -15,7 +15,7 @@ import {
 import { workflowQueue } from '../../../core/wire/index.ts'
 import type { OpenWait } from '../front/counts/open-work.ts'
 import type { Queue } from '../front/queue.ts'
-import { type WaitSource, waitsForSignal } from '../jobs/signal-waits.ts'
+import { type WaitSource, waitsForSignal } from '../front/jobs/signal-waits.ts'
 
 const { flag, listOf, optional, record, text, time } = factsOf
 

@@ -27,7 +27,7 @@ import {
 import { awaitsSignal } from '../front/jobs/run-waits.ts'
 import type { Queue } from '../front/queue.ts'
 import { cancelJob } from './cancel-job.ts'
-import { type WaitSource, waitsForSignal } from './signal-waits.ts'
+import { type WaitSource, waitsForSignal } from '../front/jobs/signal-waits.ts'
 import { openSteps } from './step-history.ts'
 
 const SWEEP_MS = 2_000

@@ -2,7 +2,7 @@
  * Finds the borrowers that wait for a signal through their children, for rule 8 of slot-store.ts.
  * A worker knows only the waits of its own run, and the children may be in any queue on any node.
  */
-import { type JobReference, type JobWaits, referenceText } from '../../wire/index.ts'
+import { type JobReference, type JobWaits, referenceText } from '../../../wire/index.ts'
 
 const JOBS_MAX = 1_000
 const ASKED_AT_ONCE = 10
