@@ -57,7 +57,7 @@ describe.each(Object.entries(USERS))('a contract of %s', (_, schema) => {
 
     await fabric.settle(client.send('jobs', ROW))
     const job = await fabric.settle(node.submit('jobs', ROW))
-    await fabric.settle(fabric.node(1).queues.sendAnywhere('jobs', ROW))
+    await fabric.settle(Promise.resolve(fabric.node(1).queues?.sendAnywhere('jobs', ROW)))
     const waiting = await fabric.settle(client.queues.peek('jobs'))
     expect(waiting.map(({ payload }) => payload)).toEqual([USER, USER, USER])
     const consumer = node.consume('jobs', () => ROW)
