@@ -25,7 +25,12 @@ export {
   RpcError,
   type RpcErrorObject,
 } from './errors.ts'
-export { MISSING_FUNCTION_TEXT, RETRY_AFTER_TEXT, SIZE_LIMIT_TEXT } from './fixed-texts.ts'
+export {
+  MISSING_FUNCTION_TEXT,
+  RETRY_AFTER_TEXT,
+  RUN_TIMED_OUT,
+  SIZE_LIMIT_TEXT,
+} from './fixed-texts.ts'
 export {
   attributesFrom,
   attributesOfScope,

@@ -1,8 +1,8 @@
 /** The base class of the errors for a job that ended without a result. */
 
 import { ownTraceKey, withTraceId } from '../../core/base/index.ts'
-import { MpregError, restoredError } from '../../core/wire/browser.ts'
-import { type JobReport, type JobState, RUN_TIMED_OUT } from '../wire/browser.ts'
+import { MpregError, RUN_TIMED_OUT, restoredError } from '../../core/wire/browser.ts'
+import type { JobReport, JobState } from '../wire/browser.ts'
 
 export abstract class JobError extends MpregError {
   readonly queue: string

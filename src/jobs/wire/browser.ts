@@ -29,7 +29,6 @@ export {
   RETRY_LATER,
   RUN_INPUT_KEPT,
   RUN_INSTANCE_HEADER,
-  RUN_TIMED_OUT,
   RUN_WAIT_NAMES_MAX,
   type RunNote,
   type RunStart,

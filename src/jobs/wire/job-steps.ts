@@ -37,7 +37,6 @@ export interface CancelRequest {
 
 /** The `timeoutMs` of a run. A sender passes it as the option `run_timeout_ms`. */
 export const RUN_TIMEOUT_HEADER = 'x-mpreg-run-timeout'
-export { RUN_TIMED_OUT } from '../../core/wire/fixed-texts.ts'
 
 /** The most characters that the checkpoint of a step has as JSON. */
 export const CHECKPOINT_CHARACTERS_MAX = 64_000

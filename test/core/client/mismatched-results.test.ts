@@ -37,7 +37,10 @@ describe.each(Object.entries(SCHEMAS))('with %s', (_, schema) => {
     using fabric = await createTestFabric({ nodes: 2, seed: 1, settings, contract })
     const node = fabric.node(1).untyped
     let attempts = 0
-    const resultAt = (at: unknown) => (attempts++, at === -1 ? ROW : WRONG[Number(at)])
+    const resultAt = (at: unknown) => {
+      attempts++
+      return at === -1 ? ROW : WRONG[Number(at)]
+    }
     node.register('one', resultAt)
     node.register('parts', function* (at: number) {
       yield resultAt(at)

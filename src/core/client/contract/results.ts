@@ -8,7 +8,7 @@ import { ResultSchemaError } from '../errors.ts'
 import { strip } from './strip.ts'
 import type { ValueForm } from './value-forms.ts'
 
-export interface FunctionResults {
+interface FunctionResults {
   readonly returns?: StandardSchema | undefined
   readonly yields?: StandardSchema | undefined
 }

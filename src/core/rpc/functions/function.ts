@@ -287,9 +287,9 @@ function yielding(invoke: Invoke): Invoke {
       for (;;) {
         const step = await steps.next()
         if (step.done === true) {
-          if (step.value !== undefined) return step.value
-          Object.assign(call, { hasOnlyParts: true })
-          return isFollowed ? undefined : list
+          const hasOnlyParts = step.value === undefined
+          Object.assign(call, { hasOnlyParts })
+          return hasOnlyParts && !isFollowed ? list : step.value
         }
         const part: unknown = await step.value
         call.signal.throwIfAborted()

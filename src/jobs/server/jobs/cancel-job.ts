@@ -4,7 +4,7 @@
  */
 
 import type { Cancel, Env } from '../../../core/base/index.ts'
-import { errorLine } from '../../../core/wire/index.ts'
+import { errorLine, RUN_TIMED_OUT } from '../../../core/wire/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
 import {
   CANCEL_SIGNAL,
@@ -13,7 +13,6 @@ import {
   JOB_RETRY_HEADER,
   type JobState,
   RUN_INSTANCE_HEADER,
-  RUN_TIMED_OUT,
 } from '../../wire/index.ts'
 import type { CancellingStore } from '../front/jobs/job-store.ts'
 import { isAccepted } from '../front/jobs/signal-store.ts'

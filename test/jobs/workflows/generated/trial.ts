@@ -1,10 +1,10 @@
 /** Runs the programs of a case through its faults, and has each run judged. */
+import { RUN_TIMED_OUT } from '../../../../src/core/wire/index.ts'
 import { type JobStatus, type RunHandle, RunRequestError } from '../../../../src/index.ts'
 import {
   isOpenJob,
   type JobHistoryPage,
   REQUEST_SIGNAL_PREFIX,
-  RUN_TIMED_OUT,
   type StepRecord,
 } from '../../../../src/jobs/wire/index.ts'
 import type { Case, Program, Sender } from './cases.ts'

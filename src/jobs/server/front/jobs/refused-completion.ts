@@ -5,11 +5,11 @@
  * The run is then delivered again, and that worker reads the cancellation before it replays the
  * function. Its decision stands, even if it completes the run.
  */
+import { RUN_TIMED_OUT } from '../../../../core/wire/index.ts'
 import {
   CANCEL_SIGNAL,
   type CancelRequest,
   JOB_PLACE_MAX,
-  RUN_TIMED_OUT,
   type SignalRecord,
 } from '../../../wire/index.ts'
 import type { JobStore } from './job-store.ts'
