@@ -48,6 +48,8 @@ const KEY_CHARACTERS_MAX = 200
 /** These are whole texts of this package, which quote nothing but the request. */
 const OWN_TEXTS = [
   /^(?:RPC execution failed|Internal server error|overloaded|forbidden)$/,
+  // The wait of a call for a queue or the cache is a call of its own, with the user's rights.
+  /^NestedCallError: the call ran, and a call within it failed: forbidden: ForbiddenError: this user may not call \S+: their login does not grant it under "call"$/,
   /^Command not found(?:: \S+)?$/,
   /^RPC execution timed out after [\d.]+ seconds$/,
   /^The (?:enhanced )?RPC workflow took too long to complete$/,

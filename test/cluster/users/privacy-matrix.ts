@@ -425,7 +425,7 @@ export function describePrivacy(
       [RUNS, 'client'],
       [RUNS, 'overHttp'],
     ] as const)(
-      'never see why a job of %s failed beyond its message (%s)',
+      'never see why a job of %s failed (%s)',
       async (queue, transport) => {
         const client = (world.visitors[0] as Visitor)[transport]
         const job = await client.submit(queue, 'fail')
@@ -445,8 +445,8 @@ export function describePrivacy(
         ].map((promise) => promise.catch((error: unknown) => error)))
           seen.push(await way)
         const text = inspect(seen, { depth: null, maxStringLength: null })
-        expect(text).toContain('the charge failed')
-        for (const hidden of [CAUSE, 'at chargeCard']) {
+        expect(text).toContain('its log says why')
+        for (const hidden of ['the charge failed', CAUSE, 'at chargeCard']) {
           expect(JSON.stringify(await world.worker.jobs.details(queue, job.id))).toContain(hidden)
           expect(text).not.toContain(hidden)
         }
