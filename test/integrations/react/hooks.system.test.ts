@@ -34,6 +34,7 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
       monitoringEnabled: false,
       logLevel: 'CRITICAL',
       enableDefaultQueue: true,
+      ...(users.authenticate === undefined && { anonymousAccess: 'web' }),
     })
     const props = { ...URL_PROP, ...first }
     const html = `<div id="root">${renderToString(app(props))}</div><script>props = ${JSON.stringify(props)}</script><script src="/app.js"></script>`
