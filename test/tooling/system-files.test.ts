@@ -20,6 +20,8 @@ const LISTED = [
   'src/node/app/multiprocess/process-settings.ts',
   // This file checks every setting whose state needs a stable name.
   'src/core/settings/database-rules.ts',
+  // This file checks every setting whose state needs a storage.
+  'src/node/app/lifecycle/production.ts',
 ]
 /** Files that use a system as any application would. */
 const USERS = {

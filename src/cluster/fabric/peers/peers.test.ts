@@ -211,7 +211,7 @@ function world(): World {
           for (const entry of nodes) catalog.addNode(entry, ['echo'])
         },
       }
-      const access = tokens === undefined ? undefined : createAccess(env, { tokens })
+      const access = tokens === undefined ? undefined : createAccess(env, { peerTokens: tokens })
       node.peers.events.observe((event) => {
         if (event.type === 'connection_lost')
           node.events.push(`lost ${event.node_url} ${event.why}`)
@@ -1280,10 +1280,10 @@ describe('peers that must present a credential', () => {
     const departing = await raw(a.url)
     departing.goodbye(RAW)
     await env.advance(50)
-    expect(brief(peer.frames)).toEqual(['1003 Connection rejected: a peer credential is required.'])
-    expect(brief(departing.frames)).toEqual([
-      '1003 Connection rejected: a peer credential is required.',
-    ])
+    const refusal =
+      '1003 Connection rejected: a peer credential is required. Set peer_auth_tokens and peer_auth_token on both nodes.'
+    expect(brief(peer.frames)).toEqual([refusal])
+    expect(brief(departing.frames)).toEqual([refusal])
     expect(a.peers.snapshot().refused.identity_required).toBe(2)
   })
 

@@ -69,7 +69,7 @@ export interface ExecutorSnapshot {
 }
 
 /** What a stopping node may know and do about a request. */
-export type RunningRequest = Pick<RequestRun, 'answered' | 'isStreaming' | 'request' | 'stop'>
+export type RunningRequest = Pick<RequestRun, 'answered' | 'mayBeEndless' | 'request' | 'stop'>
 
 export class Executor {
   /** The calls that pass no executor, but count as requests of this node. */

@@ -197,12 +197,21 @@ export class FollowedRun extends RequestRun {
     else void Promise.allSettled(ends).then(respond)
   }
 
+  override get mayBeEndless(): boolean {
+    return this.isStreaming || this.#isWaiting
+  }
+
+  /** Whether all commands still wait for events. */
+  get #isWaiting(): boolean {
+    return this.#needed.size >= this.#byName.size
+  }
+
   /**
    * A request that is still waiting has run nothing. It is refused in a way that lets its caller
    * retry on another node.
    */
   override stop(): void {
-    if (this.answered || this.#needed.size < this.#byName.size) return super.stop()
+    if (this.answered || !this.#isWaiting) return super.stop()
     const details = `${NODE_STOPPING}; retry after 1 s`
     const refusal = { code: RPC_CODES.overloaded, message: 'overloaded', details }
     this.failAs(new RpcError(refusal), refusal)

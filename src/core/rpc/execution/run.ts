@@ -458,6 +458,11 @@ export abstract class RequestRun {
     return this.#call?.firstPartMs !== undefined
   }
 
+  /** Whether the request may stay open for any time, so that a stopping node does not wait long. */
+  get mayBeEndless(): boolean {
+    return this.isStreaming
+  }
+
   /** Ends the run without an answer, because the caller is no longer waiting. */
   drop(reason: string): void {
     this.#respond = undefined

@@ -23,7 +23,7 @@ const NOTES_AT_ONCE = 100
 /** The texts that are sent to a node at once must fit into a frame. */
 const MESSAGES_AT_ONCE = 1_000
 
-export interface FailedJob extends JobReference {
+export interface ErasedFailure extends JobReference {
   readonly errors: readonly string[]
 }
 
@@ -56,7 +56,7 @@ export class EvidenceErasure {
     this.#prefix = `${ownerDigest(String(text))} `
   }
 
-  async note(jobs: readonly FailedJob[]): Promise<void> {
+  async note(jobs: readonly ErasedFailure[]): Promise<void> {
     const failed = jobs.filter(({ errors }) => errors.length > 0)
     if (failed.length === 0) return
     const text = JSON.stringify({

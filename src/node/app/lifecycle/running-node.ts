@@ -815,7 +815,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
    */
   #finishCallsBeforeConsumers(beganMs: number): Promise<void> | undefined {
     if (this.#client.consumers.length === 0 || this.#hasSiblings()) return undefined
-    const calls = this.#host.finishingCalls.running().filter(({ isStreaming }) => !isStreaming)
+    const calls = this.#host.finishingCalls.running().filter(({ mayBeEndless }) => !mayBeEndless)
     return this.#finishCalls(beganMs, calls)
   }
 

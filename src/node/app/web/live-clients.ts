@@ -91,7 +91,7 @@ export class LiveClients {
         calls.every(({ fun }) => POLL_FUNCTIONS.includes(fun)) && machineCalls?.hasDeferred !== true
       const hasCall =
         machineCalls?.hasDeferred === true ||
-        this.#host.finishingCalls.running(inFlight).some(({ isStreaming }) => !isStreaming)
+        this.#host.finishingCalls.running(inFlight).some(({ mayBeEndless }) => !mayBeEndless)
       const isOverdue = waitedMs >= (hasCall ? callsEndMs : STREAMS_END_MS)
       // This close reason tells a client that its unanswered calls have not run, so it may send
       // them elsewhere.

@@ -45,8 +45,8 @@ export class FinishingCalls {
 
   /**
    * Waits for these requests for 30 s, or until `drainSeconds` have passed since the stop began,
-   * whichever is later. Streams may be endless, so they get only `drainSeconds`. Whatever still
-   * runs after that is aborted.
+   * whichever is later. Streams and waits for events may be endless, so they get only
+   * `drainSeconds`. Whatever still runs after that is aborted.
    * @param beganMs When the stop began, on the monotonic clock.
    */
   async finish(
@@ -61,11 +61,13 @@ export class FinishingCalls {
     const streamsUntilMs = nowMs + Math.max(drainMs, DRAIN_MS)
     await until(env, limitMs, () => {
       const isLate = env.clock.monotonic() >= streamsUntilMs
-      return this.#isWaitSkipped || runs.every((run) => run.answered || (isLate && run.isStreaming))
+      return (
+        this.#isWaitSkipped || runs.every((run) => run.answered || (isLate && run.mayBeEndless))
+      )
     })
     if (this.#isWaitSkipped) return
     const left = runs.filter((run) => !run.answered)
-    const calls = left.filter((run) => !run.isStreaming).length
+    const calls = left.filter((run) => !run.mayBeEndless).length
     for (const run of left) run.stop()
     if (calls === 0) return
     env.log

@@ -13,7 +13,7 @@ import { errorLine } from '../../../../../core/wire/index.ts'
 import type { JobRow, LocalQueueStorage, QueueChange } from '../../../../storage/index.ts'
 import type { DeadLetter } from '../../../../wire/index.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
-import { type Batch, UnsavedChanges } from './unsaved-changes.ts'
+import { type ChangeBatch, UnsavedChanges } from './unsaved-changes.ts'
 
 /**
  * The delay before a delivery is recorded. The record matters only if the handler crashes the node,
@@ -64,7 +64,7 @@ export class Journal {
    */
   #isUrgent = false
   /** The batch that the store has and may delay. */
-  #lingering: Batch | undefined
+  #lingering: ChangeBatch | undefined
   /** Recent deliveries. Each is recorded if its message is still in flight after `DELIVERY_MS`. */
   #delivered: StoredMessage[] = []
   #isClosed = false

@@ -1,13 +1,13 @@
 /** The changes that a journal has recorded, and that its store has not confirmed yet. */
 import type { JobRow, QueueChange } from '../../../../storage/index.ts'
 
-export type Batch = readonly QueueChange[]
+export type ChangeBatch = readonly QueueChange[]
 
 export class UnsavedChanges {
   /** The changes that have not been passed to the store. */
   #recent: QueueChange[] = []
   /** The batches that the store is writing or has refused, oldest first. */
-  readonly #passed = new Set<Batch>()
+  readonly #passed = new Set<ChangeBatch>()
   /** The latest unsaved change of each job's row. */
   readonly #rows = new Map<string, Extract<QueueChange, { 0: 'job' }>>()
   size = 0
@@ -23,7 +23,7 @@ export class UnsavedChanges {
   }
 
   /** Returns the changes since the last batch. */
-  nextBatch(): Batch {
+  nextBatch(): ChangeBatch {
     const batch = this.#recent
     this.#recent = []
     this.#passed.add(batch)
@@ -31,18 +31,18 @@ export class UnsavedChanges {
   }
 
   /** Returns all unsaved changes as one batch, which replaces the earlier batches. */
-  wholeBatch(): Batch {
+  wholeBatch(): ChangeBatch {
     this.#recent = [...this.#passed, this.#recent].flat()
     this.#passed.clear()
     return this.nextBatch()
   }
 
   /** Whether the batch is still unsaved, and has not become part of a later one. */
-  has(batch: Batch): boolean {
+  has(batch: ChangeBatch): boolean {
     return this.#passed.has(batch)
   }
 
-  saved(batch: Batch): void {
+  saved(batch: ChangeBatch): void {
     if (!this.#passed.delete(batch)) return
     this.size -= batch.length
     if (this.#rows.size === 0) return
