@@ -6,8 +6,8 @@ name: mpreg
 x-node: &node
   image: ${MPREG_IMAGE:-mpreg}
   restart: unless-stopped
-  # Longer than MPREG_DRAIN_SECONDS, which is the time a node has to end what it has begun.
-  stop_grace_period: 45s
+  # Longer than MPREG_DRAIN_SECONDS plus the 30 s that a node's last call may take.
+  stop_grace_period: 75s
   environment: &environment
     MPREG_CLUSTER_ID: shop
     MPREG_PEERS: ws://oak:7400,ws://elm:7400,ws://ash:7400

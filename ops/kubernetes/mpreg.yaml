@@ -47,8 +47,8 @@ spec:
       # Kubernetes would set variables such as MPREG_PORT for the service.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # Longer than MPREG_DRAIN_SECONDS.
-      terminationGracePeriodSeconds: 60
+      # Longer than MPREG_DRAIN_SECONDS plus the 30 s that a node's last call may take.
+      terminationGracePeriodSeconds: 90
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001

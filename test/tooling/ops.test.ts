@@ -66,7 +66,7 @@ it.for(['container', 'systemd'] as const)(
   },
 )
 
-it('every file gives a node more time to stop than it needs to drain', () => {
+it('every file gives a node more time to stop than it needs to drain and to finish a call', () => {
   const stops = {
     // The default stop timeout of container engines.
     container: 10,
@@ -76,6 +76,8 @@ it('every file gives a node more time to stop than it needs to drain', () => {
     systemd: numberIn(textOf('systemd'), /TimeoutStopSec=(\d+)/),
   }
   for (const name of Object.keys(files) as (keyof typeof files)[]) {
-    expect(stops[name], name).toBeGreaterThan(numberIn(textOf(name), drainSeconds))
+    // An image cannot set its own timeout.
+    const callSeconds = name === 'container' ? 0 : 30
+    expect(stops[name], name).toBeGreaterThan(numberIn(textOf(name), drainSeconds) + callSeconds)
   }
 })

@@ -3,4 +3,4 @@
  */
 
 export { RecordExchange } from './record-exchange.ts'
-export { RetriedWrites } from './retried-writes.ts'
+export { NotStoredError, RetriedWrites } from './retried-writes.ts'

@@ -15,8 +15,8 @@ export interface RetriedWritesOptions {
 }
 
 export interface RetriedWrite {
-  /** Resolves after the first attempt to store the key, whatever its outcome. */
-  readonly attempted: Promise<void>
+  /** Resolves after the first attempt to store the key, with whether it has succeeded. */
+  readonly attempted: Promise<boolean>
   /**
    * Resolves when the record is stored or has expired, and rejects if the node stops first. The
    * caller may ignore it.
@@ -32,7 +32,7 @@ interface Write extends PromiseWithResolvers<void> {
   attempted?: Promise<boolean>
 }
 
-class NotStoredError extends MpregError {
+export class NotStoredError extends MpregError {
   override readonly name = 'NotStoredError'
   readonly code = 'not_stored'
 }
@@ -72,7 +72,7 @@ export class RetriedWrites {
     write.record = record
     write.promise.catch(() => {})
     write.attempted ??= this.#attempt(write)
-    return { attempted: write.attempted.then(() => {}), stored: write.promise }
+    return { attempted: write.attempted, stored: write.promise }
   }
 
   /** Makes a last attempt at the writes that wait. Never rejects. */

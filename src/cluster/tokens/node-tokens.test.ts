@@ -6,11 +6,15 @@ import { NodeTokens } from './node-tokens.ts'
 
 const ID = '01K5ZP2M8D3V6T0Q4YB7C9XENA'
 
-/** Sets up the tokens of a node without storage, and records what it sends to its neighbour. */
-function start() {
+/** Sets up the tokens of a node, and records what it sends to its neighbour. */
+function start(keys?: object) {
   const env = createVirtualEnv({ seed: 1 })
   const settings = { tokenKeyFiles: [], clusterId: 'emea' }
-  const tokens = new NodeTokens({ env, settings, storage: () => undefined } as never as SystemHost)
+  const tokens = new NodeTokens({
+    env,
+    settings,
+    storage: () => keys && { keys },
+  } as never as SystemHost)
   const sent: RevokedToken[] = []
   const links = {
     has: () => true,
@@ -32,7 +36,7 @@ function start() {
   return { env, receive, sent, tokens }
 }
 
-it('a revocation fails instead of reporting success if it cannot be stored', async () => {
+it('a revocation fails instead of reporting success if the list is full', async () => {
   const { env, receive, tokens } = start()
   const now = env.clock.wall()
   const one = { name: '', by: '', at: now, expires_at: now + 60 }
@@ -40,6 +44,19 @@ it('a revocation fails instead of reporting success if it cannot be stored', asy
   await expect(tokens.revoke(ID, 'eve')).rejects.toThrow('Replace the keys in token_key_files')
   await env.advance(180_000)
   expect(await tokens.revoke(ID, 'eve')).toBe(true)
+})
+
+it('a revocation is in force at once, and is confirmed only when it is stored', async () => {
+  let isDown = true
+  const put = async () => isDown && Promise.reject(new Error('down'))
+  const { env, sent, tokens } = start({ list: async () => [], put })
+  await tokens.restore()
+  for (const by of ['eve', 'ada'])
+    await expect(tokens.revoke(ID, by)).rejects.toMatchObject({ code: 'not_stored' })
+  expect([tokens.revoked.length, sent.length]).toEqual([1, 1])
+  isDown = false
+  await env.advance(5_000)
+  expect(await tokens.revoke(ID, 'eve')).toBe(false)
 })
 
 it('a revocation by an actor with a very long name can still be read by other nodes', async () => {

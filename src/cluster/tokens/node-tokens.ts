@@ -15,6 +15,7 @@ import {
   type RevokedToken,
 } from '../../core/wire/index.ts'
 import type { FabricHost, FabricPart, SystemHost } from '../contract/index.ts'
+import { NotStoredError } from '../records/index.ts'
 import { RevocationExchange } from './revocation-exchange.ts'
 import { REVOCATIONS_FULL, Revocations } from './revocations.ts'
 import {
@@ -151,7 +152,8 @@ export class NodeTokens {
   }
 
   /**
-   * Revokes a token on all nodes. Rejects with an error if the revocation list is full.
+   * Revokes a token on all nodes. Rejects if the revocation list is full, or if the revocation is
+   * in force but has not been stored.
    * @returns False if the token was already revoked or expired.
    */
   async revoke(id: string, by: string): Promise<boolean> {
@@ -164,7 +166,10 @@ export class NodeTokens {
     const { added, stored } = this.#revocations.add([revoked])
     this.#exchange?.spread(added)
     this.#reportRevoked(added)
-    await stored
+    if (!(await (added.length > 0 ? stored : this.#revocations.confirm(id))))
+      throw new NotStoredError(
+        'the token is refused, but its revocation could not be stored, so a restart may lose it. The node keeps trying. Revoke it again to check',
+      )
     return added.length > 0
   }
 

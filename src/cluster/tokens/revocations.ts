@@ -61,12 +61,12 @@ export class Revocations {
   }
 
   /**
-   * @returns The revocations that were new, and a promise that resolves after the first attempt to
-   *   store them. Failed writes are repeated in the background.
+   * @returns The revocations that were new, and a promise for whether the first attempt has
+   *   stored them. Failed writes are repeated in the background.
    */
   add(revoked: readonly RevokedToken[]): {
     readonly added: readonly RevokedToken[]
-    readonly stored: Promise<void>
+    readonly stored: Promise<boolean>
   } {
     const now = this.#env.clock.wall()
     const added = revoked.filter(
@@ -89,6 +89,12 @@ export class Revocations {
     return this.#revoked.size >= REVOCATIONS_MAX
   }
 
+  /** Stores a known revocation again. Resolves with false while the storage lacks it. */
+  confirm(id: string): Promise<boolean> {
+    const revoked = this.of(id)
+    return this.#store(revoked === undefined ? [] : [revoked])
+  }
+
   /** Stores all revocations, because a restored database lacks the latest ones. */
   storeAgain(): void {
     void this.#store(this.all)
@@ -103,12 +109,13 @@ export class Revocations {
       if (endsAt <= now - CLOCK_SKEW_SECONDS) this.#revoked.delete(id)
   }
 
-  async #store(revoked: readonly RevokedToken[]): Promise<void> {
-    await Promise.all(
+  async #store(revoked: readonly RevokedToken[]): Promise<boolean> {
+    const outcomes = await Promise.all(
       revoked.map((one) => {
         const expiresMs = (one.expires_at + CLOCK_SKEW_SECONDS) * 1000
         return this.#writes?.put(one.id, JSON.stringify(one), expiresMs).attempted
       }),
     )
+    return !outcomes.includes(false)
   }
 }

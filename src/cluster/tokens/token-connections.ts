@@ -4,7 +4,7 @@
  */
 import type { Cancel, Env } from '../../core/base/index.ts'
 import { fabricLimits, type Settings } from '../../core/settings/index.ts'
-import type { AccessOptions, Connection } from '../../core/transport/index.ts'
+import type { AccessOptions, Connection, RemoteIdentity } from '../../core/transport/index.ts'
 import type { NodeTokens } from './node-tokens.ts'
 import type { TokenRenewals } from './token-renewals.ts'
 
@@ -63,11 +63,16 @@ export function endWithTokens(
   }
 }
 
+/** Returns whether a client was admitted by a token of `auth_tokens` or `auth_token_file`. */
+export function isStaticToken({ method, role, token }: RemoteIdentity): boolean {
+  return method === 'bearer' && role === 'client' && token === undefined
+}
+
 /** Closes the connections of clients whose token has left `auth_token_file`. */
 export function endWithdrawn(open: Iterable<Session>, names: readonly string[]): void {
   for (const session of open) {
-    const { method, name = '', role, token } = session.connection.identity
-    const isStatic = method === 'bearer' && role === 'client' && token === undefined
-    if (isStatic && names.includes(name)) session.disconnect('the token was withdrawn')
+    const { identity } = session.connection
+    if (isStaticToken(identity) && names.includes(identity.name ?? ''))
+      session.disconnect('the token was withdrawn')
   }
 }

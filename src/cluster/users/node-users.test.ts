@@ -102,6 +102,8 @@ describe('an order', () => {
       receive('first', { ...revocation(`${at}`), lifetime_ms: ENDLESS_MS })
     await virtual.advance(5_000)
     expect(() => users.revoke('ada')).toThrow(/10000 revocations without an end.*'seconds'/)
+    await virtual.advance(3_600_000)
+    expect(await statusOf(ADA)).toBe(401)
     void users.revoke('ada', { seconds: 60 })
     void users.revoke('7')
     await virtual.advance(1)

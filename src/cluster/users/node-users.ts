@@ -82,9 +82,11 @@ const SWEEP_MS = 1_000
 const READS_AHEAD_MS = 3_000
 /** A node that is cut off for up to this time still gets an order when its link returns. */
 const ORDER_LIFETIME_MS = 300_000
+/** How long a revocation without an end lasts if there is no room for another endless one. */
+const OVERFLOW_LIFETIME_MS = 86_400_000
 const FULL_ADVICE = {
-  endless: `${ENDLESS_MAX} revocations without an end are in force. Give the lifetime of your tokens as the option 'seconds'`,
-  all: `${ORDERS_MAX} revocations are in force. Use shorter-lived tokens and the option 'seconds'`,
+  endless: `their tokens are refused for only a day: ${ENDLESS_MAX} revocations without an end are in force. Give the lifetime of your tokens as the option 'seconds'`,
+  all: `their tokens are not refused: ${ORDERS_MAX} revocations are in force. Use shorter-lived tokens and the option 'seconds'`,
 } as const
 /** How often a replica reads the revocations of replicas that it may be unable to reach. */
 const REREAD_MS = 10_000
@@ -423,10 +425,9 @@ export class NodeUsers implements Users {
     }
     const limit = order.issued_until === undefined ? undefined : this.#orders.limitAgainst(order)
     if (limit !== undefined) {
-      void this.#give(user, reason, {})
-      throw new TooManyRevocationsError(
-        `the user was disconnected, but their tokens are not refused: ${FULL_ADVICE[limit]}`,
-      )
+      const instead = limit === 'endless' ? { ...more, lifetime_ms: OVERFLOW_LIFETIME_MS } : {}
+      void this.#give(user, reason, instead)
+      throw new TooManyRevocationsError(`the user was disconnected, but ${FULL_ADVICE[limit]}`)
     }
     const replaced = this.#orders.replacedBy(order)
     this.#carryOut(order)

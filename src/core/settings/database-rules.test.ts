@@ -36,6 +36,12 @@ describe('database_url', () => {
     expect(resolveSettings({ databaseUrl, enableLedger: true, name: 'oak' }).warnings).toEqual([])
   })
 
+  it('cannot be given with queues that are turned off, which development leaves off', () => {
+    const off = { enableDefaultQueue: false }
+    expect(() => resolveSettings({ ...off, databaseUrl })).toThrow('every replica serves')
+    expect(resolveSettings({ ...off, development: true }).settings).toMatchObject(off)
+  })
+
   it('never shows the password', () => {
     const { settings } = resolveSettings({ databaseUrl })
     expect(JSON.stringify(settingsDocument(settings))).not.toContain('hunter2')

@@ -10,6 +10,7 @@ import { type Settings, settingFields } from './schema.ts'
 export function withDevelopment(
   settings: Settings,
   isStorageGiven: boolean,
+  areQueuesOff: boolean,
   place: Place,
 ): Settings {
   if (!settings.development) return settings
@@ -32,7 +33,7 @@ export function withDevelopment(
       : settingFields.persistenceConfig.kind.check(sqlite, place.setting('development'))
   return {
     ...settings,
-    enableDefaultQueue: true,
+    enableDefaultQueue: !areQueuesOff,
     mgmtEnabled: true,
     persistenceConfig: persistenceConfig ?? null,
   }

@@ -101,9 +101,17 @@ function applyCrossRules(
   checkCredentials(checked, (key) => rawOf(key) !== null, place)
   if (place.style === 'file') checkCredentialNames(checked, place)
   checkRouting(checked, place)
+  const areQueuesOff = !checked.enableDefaultQueue && rawOf('enableDefaultQueue') !== null
+  if (areQueuesOff && checked.databaseUrl !== null)
+    place
+      .setting('enableDefaultQueue')
+      .badValue(
+        `cannot be off with ${keyIn(place, 'databaseUrl')}, because every replica serves the queues: remove it`,
+      )
   const local = withDevelopment(
     checked,
     chosenMode(rawOf('persistenceConfig')) !== undefined,
+    areQueuesOff,
     place,
   )
   return {

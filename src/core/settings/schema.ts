@@ -76,7 +76,7 @@ export type PortCallback = (port: number) => void | Promise<void>
 
 const nodeUrls = list(url('ws', 'wss', 'tcp', 'tcps'))
 const names = list(text())
-/** A count, rate or window that 0 disables. A negative value is treated as 0. */
+/** A count, rate or window that 0 disables. */
 const countOrOff = integer({ min: 0 })
 const secondsOrOff = seconds({ min: 0 })
 /** A period of at least one second. A smaller value is treated as 1. */

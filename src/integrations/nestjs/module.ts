@@ -164,9 +164,10 @@ class MpregGateModule implements OnApplicationBootstrap, OnModuleDestroy {
   async onModuleDestroy(): Promise<void> {
     const lifecycle = lifecycleOf(this.#node)
     lifecycle.isApplicationReady = false
-    for (const { instance } of this.#modules.values())
-      if (instance instanceof MpregModule) await instance.onModuleDestroy()
-    await lifecycle.finishWork()
+    await lifecycle.finishWork(async () => {
+      for (const { instance } of this.#modules.values())
+        if (instance instanceof MpregModule) await instance.onModuleDestroy()
+    })
   }
 }
 

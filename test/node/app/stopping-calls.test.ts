@@ -119,3 +119,39 @@ it('a call gets the result of a job that only its own node consumes', async () =
   expect(await world.stop()).toBeLessThan(5)
   expect(await call).toBe('report')
 })
+
+it('the call of a handler does not let the consumer begin further messages', async () => {
+  using world = await setUp(1)
+  const { fabric, node } = world
+  await fabric.settle(node.declareQueue('transfers'))
+  for (const ms of [3_000, 9_000, 9_001, 9_002]) await fabric.settle(node.send('transfers', ms))
+  node.consume<number>('transfers', ({ payload }) => node.call('transfer', payload), {
+    concurrency: 2,
+  })
+  await world.run(500)
+
+  expect(await world.stop()).toBeLessThan(10)
+  expect(world.began).toEqual([3_000, 9_000])
+})
+
+it('an only node with consumers starts no call of a client', async () => {
+  using world = await setUp(1)
+  const { fabric, node } = world
+  await fabric.settle(node.declareQueue('reports'))
+  node.consume('reports', () => 'report')
+  const client = await fabric.client(0)
+  void outcomeOf(node.call('transfer', 5_000))
+  void node.stop()
+  await world.run(1_000)
+  void outcomeOf(client.call('transfer', 1))
+
+  expect(await world.stop()).toBeLessThan(5)
+  expect(world.began).toEqual([5_000])
+})
+
+it('the time of the drain counts towards the 30 s of a call', async () => {
+  using world = await setUp(2, { drainSeconds: 20 })
+  void outcomeOf(world.node.call('transfer', 500_000))
+
+  expect(await world.stop()).toSatisfy((seconds) => seconds >= 30 && seconds < 32)
+})

@@ -35,7 +35,7 @@ async function site(settings: SettingsInput) {
   const node = await startNode({ anonymousAccess: [], ...settings })
   node.register('who', ({ caller }: Call) => caller.identity, { withCall: true })
   const server = pagesServer()
-  node.attach(server, { gateway: { functions: ['who'] } })
+  node.attach(server, { gateway: { functions: ['who'], outputs: ['chat'] } })
   return { node, at: await listen(server) }
 }
 
@@ -160,10 +160,20 @@ it('a misspelt name of a token in the token file stops the start', async () => {
   await expect(node.start()).rejects.toThrow(/token_rights.page names no token.*'pages'/)
 })
 
-it('a token that leaves the token file loses its open connections', async () => {
+it('a token that leaves the token file loses its open connections and streams', async () => {
   const authTokenFile = join(temporaryFolder(), 'tokens')
   writeFileSync(authTokenFile, 'ada:of-ada\nbob:of-bob\n')
-  const { node } = await site({ authTokenFile })
+  const { at, node } = await site({ authTokenFile })
+  const mayWrite = Promise.withResolvers<void>()
+  onTestFinished(() => mayWrite.resolve())
+  await node.declareQueue('chat')
+  node.consume('chat', ({ output }) => mayWrite.promise.then(() => output.write('secret')))
+  const { id } = await node.submit('chat', null)
+  const follow = (token: string) =>
+    fetch(`http://${at}/api/output/chat/${encodeURIComponent(id)}`, {
+      headers: { Authorization: `Bearer ${token}` },
+    })
+  const streams = [await follow('of-ada'), await follow('of-bob')]
   const logIn = (authToken: string) => connected({ url: node.url, authToken, reconnect: false })
   const [ada, bob] = [await logIn('of-ada'), await logIn('of-bob')]
 
@@ -171,6 +181,10 @@ it('a token that leaves the token file loses its open connections', async () => 
 
   await expect.poll(() => ada.state, { timeout: 30_000 }).not.toBe('connected')
   expect(await bob.call('who')).toBe('bob')
+  mayWrite.resolve()
+  const texts = await Promise.all(streams.map((stream) => stream.text()))
+  expect(streams.map(({ status }) => status)).toEqual([200, 200])
+  expect(texts.map((text) => text.includes('secret'))).toEqual([false, true])
 })
 
 it('a grant for the own port is refused if that port demands a login', async () => {

@@ -110,6 +110,25 @@ describe('a NestJS application that closes', () => {
     expect(outcomes).toEqual([expect.stringContaining('the node is stopping'), 'pong', 'sent'])
   })
 
+  it('lets its consumer handle the job that a running call waits for', async () => {
+    const { app, client, node, orders } = await startApp()
+    node.register('order', async () => {
+      await orders.use('call')
+      return (await node.submit('jobs', 'job')).result()
+    })
+    const call = client.call('order')
+    await expect.poll(() => orders.running.size).toBe(1)
+
+    const closed = app.close()
+    await expect.poll(() => client.call('ping').catch(String)).toContain('the node is stopping')
+    orders.running.get('call')?.()
+    await expect.poll(() => orders.running.size).toBe(2)
+    orders.running.get('job')?.()
+
+    expect(await call).toBe(true)
+    await closed
+  })
+
   it('ends an endless stream instead of waiting for it', async () => {
     const { app, client, node } = await startApp()
     const provider = app.get(Database)

@@ -20,7 +20,7 @@ async function setUp(storage = {}) {
   onTestFinished(stop)
   const bob = await startManaged('bob', {
     ...storage,
-    enableDefaultQueue: false,
+    enableDefaultQueue: 'databaseUrl' in storage,
     peers: [node.url],
   })
   onTestFinished(() => bob.stop())

@@ -69,7 +69,10 @@ export interface ExecutorSnapshot {
 }
 
 /** What a stopping node may know and do about a request. */
-export type RunningRequest = Pick<RequestRun, 'answered' | 'mayBeEndless' | 'request' | 'stop'>
+export type RunningRequest = Pick<
+  RequestRun,
+  'answered' | 'mayBeEndless' | 'request' | 'source' | 'startedMs' | 'stop'
+>
 
 export class Executor {
   /** The calls that pass no executor, but count as requests of this node. */

@@ -45,8 +45,9 @@ export interface HostedLifecycle {
   /**
    * Leaves service, and waits for the running consumers and calls. Afterwards only the application
    * itself can call its functions, and it can still publish and send until the node stops.
+   * @param stopHandlers Stops the framework's consumers, once no running call may wait for them.
    */
-  finishWork(): Promise<void>
+  finishWork(stopHandlers: () => Promise<void>): Promise<void>
   /** Lets present and future consumers take no more messages. `stop` waits for their handlers. */
   stopConsumers(): void
   /** Ends the long polls and streams of route handlers, and lets their calls finish. */

@@ -92,6 +92,7 @@ import {
   endForRestart,
   type GivenSettings,
   type HostDeps,
+  isFromOutside,
   joiningOf,
   Listeners,
   leaveService,
@@ -811,18 +812,22 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
 
   /**
    * A call may wait for a job. If no other node could consume that job, the consumers keep working
-   * until the calls that are running now have ended.
+   * until the calls that are running now have ended. A later call could not get its job done, so
+   * it is refused, unless the program's workers may need it to finish.
    */
   #finishCallsBeforeConsumers(beganMs: number): Promise<void> | undefined {
     if (this.#client.consumers.length === 0 || this.#hasSiblings()) return undefined
-    const calls = this.#host.finishingCalls.running().filter(({ mayBeEndless }) => !mayBeEndless)
-    return this.#finishCalls(beganMs, calls)
+    const { finishingCalls } = this.#host
+    finishingCalls.refuse(
+      (source) => isFromOutside(source) && !this.#programStop?.isStoppingWorkers,
+    )
+    return this.#finishCalls(beganMs, finishingCalls.needingConsumers())
   }
 
   /** Refuses the calls of clients and other nodes. A running call may still make calls. */
   #finishOutsideCalls(beganMs: number): Promise<void> | undefined {
     const { drain, finishingCalls } = this.#host
-    finishingCalls.refuse(({ caller }) => caller.connectionId !== '')
+    finishingCalls.refuse(isFromOutside)
     const finishing = this.#finishCalls(beganMs, finishingCalls.running())
     // Other nodes must stop choosing this one even without `drain_seconds`, since it now refuses.
     if (finishing !== undefined && this.#hasSiblings()) drain.set(true)
@@ -830,11 +835,12 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   /** See `HostedLifecycle` in hosted-node.ts. */
-  async finishWork(): Promise<void> {
-    if (this.#state !== 'running') return
+  async finishWork(stopHandlers: () => Promise<void>): Promise<void> {
+    if (this.#state !== 'running') return stopHandlers()
     const { drain } = this.#host
     const beganMs = this.#env.clock.monotonic()
     await this.#finishCallsBeforeConsumers(beganMs)
+    await stopHandlers()
     await Promise.all([this.#finishHandlers(), this.#leaveService()])
     // The framework's own hooks may take long, and the node refuses calls meanwhile.
     if (this.#hasSiblings()) drain.set(true)

@@ -84,6 +84,8 @@ const OPTIONS: OptionRules<StopOptions> = {
 }
 
 export class ProgramStop {
+  /** True while the listed workers finish, which may call the node through a connection. */
+  isStoppingWorkers = false
   readonly #node: StoppedNode
   readonly #web: Pick<WebServers, 'attached' | 'endPolls'>
   readonly #log: LogScope
@@ -145,7 +147,9 @@ export class ProgramStop {
    */
   async stopWorkers(ownConsumers: Promise<void> | false): Promise<void> {
     this.#serversDone.resolve()
-    await this.#waitHalf('workers', Promise.all([ownConsumers, this.#runList('workers')]))
+    this.isStoppingWorkers = this.#lists.workers.length > 0
+    const workers = this.#runList('workers').then(() => (this.isStoppingWorkers = false))
+    await this.#waitHalf('workers', Promise.all([ownConsumers, workers]))
     this.#waitingFor = 'the node'
   }
 

@@ -73,10 +73,14 @@ export class GatewayOutputs {
     return this.#host.users.callerOf({ ...login.user }, rights, caller.connectionId, caller.remote)
   }
 
-  #isStillAllowed({ identity }: HttpVisitor, job: OutputAddress): boolean | Promise<boolean> {
+  #isStillAllowed(
+    { identity, isWithdrawn }: HttpVisitor,
+    job: OutputAddress,
+  ): boolean | Promise<boolean> {
     const { name = '', token } = identity
     const login = loginOf(identity)
     if (login !== undefined) return this.#mayFollow(login, job)
+    if (isWithdrawn()) return false
     return !(token && this.#host.systems.of(tokensSystem).api?.refusalOf({ ...token, name }))
   }
 

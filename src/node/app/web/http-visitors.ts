@@ -1,9 +1,15 @@
 /** Identifies the senders of HTTP requests, and says what the pages of other origins may read. */
 
+import { isStaticToken } from '../../../cluster/tokens/index.ts'
 import { type Logins, loginOf, mayUseCookies, UserAccess } from '../../../cluster/users/index.ts'
 import { hostForUrl } from '../../../core/base/index.ts'
 import type { Caller } from '../../../core/rpc/index.ts'
-import type { Access, AccessRequest, RemoteIdentity } from '../../../core/transport/index.ts'
+import {
+  type Access,
+  type AccessRequest,
+  presentedToken,
+  type RemoteIdentity,
+} from '../../../core/transport/index.ts'
 import type { NodeHost } from '../../host/index.ts'
 import { refusedAccess } from './gateway-answers.ts'
 import { WebAccess } from './web-access.ts'
@@ -11,6 +17,8 @@ import { WebAccess } from './web-access.ts'
 export interface HttpVisitor {
   readonly caller: Caller
   readonly identity: RemoteIdentity
+  /** Returns whether the visitor's token has left `auth_token_file` since. */
+  isWithdrawn(): boolean
 }
 
 export class HttpVisitors {
@@ -18,10 +26,12 @@ export class HttpVisitors {
   /** Undefined if none of the application's users are admitted. */
   readonly users: UserAccess | undefined
   readonly #host: NodeHost
+  readonly #own: Access
 
   /** @param own The access policy of the node's own port. */
   constructor(host: NodeHost, own: Access, logins: Logins | undefined) {
     this.#host = host
+    this.#own = own
     this.web = new WebAccess(own, host.settings, logins !== undefined)
     this.users = logins && new UserAccess(this.web, this.web.origins, logins, host.users)
   }
@@ -33,7 +43,10 @@ export class HttpVisitors {
     const { users, web } = this
     const found = await (users?.identify(asked) ?? web.checkSigned(asked) ?? web.check(asked))
     if ('status' in found) throw refusedAccess(found)
-    return { identity: found, caller: this.#callerOf(found, asked, port) }
+    const isWithdrawn = (): boolean =>
+      isStaticToken(found) &&
+      this.#own.holderOf({ authorization: `Bearer ${presentedToken(asked)}` })?.name !== found.name
+    return { identity: found, caller: this.#callerOf(found, asked, port), isWithdrawn }
   }
 
   /** Returns the CORS headers of every answer to a request. */

@@ -2,7 +2,7 @@
  * Lets the calls of the application's functions finish while their node stops. Built-in functions
  * are not waited for, because they either finish at once or wait for an event.
  */
-import { type Cancel, counted, type Env } from '../../../core/base/index.ts'
+import { type Cancel, callingWork, counted, type Env } from '../../../core/base/index.ts'
 import type { Executor, RequestSource, RunningRequest } from '../../../core/rpc/index.ts'
 import { DRAIN_MS, until, WORK_SECONDS_MIN } from './graceful-stop.ts'
 
@@ -11,6 +11,12 @@ export interface FinishingCallsDeps {
   readonly executor: Pick<Executor, 'refuse' | 'runs'>
   readonly drainSeconds: number
   isBuiltin(name: string): boolean
+}
+
+const NESTING_KINDS = ['call', 'message', 'step']
+
+export function isFromOutside({ caller }: RequestSource): boolean {
+  return caller.connectionId !== ''
 }
 
 export class FinishingCalls {
@@ -32,6 +38,18 @@ export class FinishingCalls {
       .filter(({ request }) => request.cmds.some(({ fun }) => !isBuiltin(fun)))
   }
 
+  /**
+   * Returns the calls for whose sake the consumers go on. The call of a handler or a step is not
+   * among them, or the consumers would begin new messages while they finish the old ones. For a
+   * nested call, the outer one decides.
+   */
+  needingConsumers(): readonly RunningRequest[] {
+    return this.running().filter(({ mayBeEndless, source }) => {
+      const { kind } = callingWork(source.origin?.caller ?? '')
+      return !mayBeEndless && (isFromOutside(source) || !NESTING_KINDS.includes(kind))
+    })
+  }
+
   /** Refuses the new calls of some callers, with an error that says that they have not begun. */
   refuse(isRefused: (source: RequestSource) => boolean): Cancel {
     const { executor, isBuiltin } = this.#deps
@@ -44,9 +62,9 @@ export class FinishingCalls {
   }
 
   /**
-   * Waits for these requests for 30 s, or until `drainSeconds` have passed since the stop began,
-   * whichever is later. Streams and waits for events may be endless, so they get only
-   * `drainSeconds`. Whatever still runs after that is aborted.
+   * Waits for these requests until 30 s or `drainSeconds` after the stop began, whichever is later.
+   * A call that began during the stop gets its own 30 s. Streams and waits for events may be
+   * endless, so they get only `drainSeconds`. Whatever still runs after that is aborted.
    * @param beganMs When the stop began, on the monotonic clock.
    */
   async finish(
@@ -56,14 +74,13 @@ export class FinishingCalls {
   ): Promise<void> {
     const { drainSeconds, env } = this.#deps
     const nowMs = env.clock.monotonic()
-    const drainMs = beganMs + drainSeconds * 1000 - nowMs
-    const limitMs = Math.min(Math.max(drainMs, WORK_SECONDS_MIN * 1000), secondsMax * 1000)
-    const streamsUntilMs = nowMs + Math.max(drainMs, DRAIN_MS)
-    await until(env, limitMs, () => {
-      const isLate = env.clock.monotonic() >= streamsUntilMs
-      return (
-        this.#isWaitSkipped || runs.every((run) => run.answered || (isLate && run.mayBeEndless))
-      )
+    const drainEndMs = beganMs + drainSeconds * 1000
+    const endOf = ({ mayBeEndless, startedMs }: RunningRequest): number =>
+      mayBeEndless ? nowMs + DRAIN_MS : Math.max(beganMs, startedMs) + WORK_SECONDS_MIN * 1000
+    await until(env, secondsMax * 1000, () => {
+      const atMs = env.clock.monotonic()
+      const isOverdue = (run: RunningRequest) => atMs >= Math.max(drainEndMs, endOf(run))
+      return this.#isWaitSkipped || runs.every((run) => run.answered || isOverdue(run))
     })
     if (this.#isWaitSkipped) return
     const left = runs.filter((run) => !run.answered)
@@ -73,7 +90,7 @@ export class FinishingCalls {
     env.log
       .scope('server')
       .warn(
-        `the node aborts ${counted(calls, 'call')} still running after ${Math.round(limitMs / 1000)} s. Raise drain_seconds to wait longer`,
+        `the node aborts ${counted(calls, 'call')} still running after ${Math.round((env.clock.monotonic() - beganMs) / 1000)} s. Raise drain_seconds to wait longer`,
       )
   }
 }
