@@ -13,6 +13,8 @@ export class Electorate {
   #present: ReadonlySet<string> = new Set()
   /** When each former voter was first missed, in monotonic milliseconds. */
   readonly #missedMs = new Map<string, number>()
+  /** Whether this node has seen another voter since its start. */
+  hasMetOthers = false
 
   /** @param hasResigned Whether a node that is no voter has left, or is reachable. */
   constructor(clock: Clock, hasResigned: (nodeId: string) => boolean) {
@@ -25,6 +27,7 @@ export class Electorate {
     const nowMs = this.#clock.monotonic()
     for (const id of this.#present.difference(voters)) this.#missedMs.set(id, nowMs)
     this.#present = voters
+    this.hasMetOthers ||= voters.size > 1
     for (const [id, missedMs] of this.#missedMs)
       if (voters.has(id) || this.#hasResigned(id) || nowMs - missedMs > REMEMBERED_MS)
         this.#missedMs.delete(id)

@@ -12,7 +12,7 @@ export interface NodeProposals {
   /**
    * Proposes a value to all nodes of the cluster.
    * @throws {ProposalError} If the key, value or options are invalid, too many proposals are open,
-   *   or the node has not started.
+   *   or the node has not started or has not joined its cluster.
    * @throws {EncodingError} If the value cannot be encoded as JSON.
    */
   propose(key: string, value: unknown, options?: ProposeOptions): Proposal

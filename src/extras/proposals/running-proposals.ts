@@ -85,6 +85,7 @@ type Ignored = 'other_cluster' | 'not_its_own' | 'too_large' | 'too_many'
 export class RunningProposals implements System<NodeProposals> {
   readonly #env: Env
   readonly #clusterId: string
+  readonly #seeds: ReadonlySet<string>
   readonly #log: LogScope
   readonly #warnings: ReturnType<typeof logOncePer>
   /** The fabric, which is undefined until the node starts. */
@@ -120,7 +121,10 @@ export class RunningProposals implements System<NodeProposals> {
   readonly #informed = new Set<string>()
 
   readonly api: NodeProposals = {
-    propose: (key, value, options) => this.#propose(key, value, options),
+    propose: (key, value, options) => {
+      if (options?.majority !== false) this.#checkClusterIsKnown()
+      return this.#propose(key, value, options)
+    },
     vote: (id, isFor) => this.#vote(id, isFor),
     judge: (keys, judge) => this.#judge(keys, judge),
     settle: (keys, rule) => watch(this.#rules, keys, rule),
@@ -132,6 +136,7 @@ export class RunningProposals implements System<NodeProposals> {
   constructor({ env, settings }: SystemHost) {
     this.#env = env
     this.#clusterId = settings.clusterId
+    this.#seeds = new Set([...settings.peers, settings.connect ?? []].flat())
     this.#electorate = new Electorate(env.clock, (id) => this.#hasResigned(id))
     this.#log = env.log.scope('fabric.consensus')
     this.#warnings = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
@@ -457,6 +462,23 @@ export class RunningProposals implements System<NodeProposals> {
     if (this.#fabric === undefined)
       throw new ProposalError('the node has not started, so it cannot ask other nodes yet')
     return this.#fabric
+  }
+
+  /**
+   * A node that knows no other would be a majority by itself.
+   * @throws {ProposalError} If one of its seeds may lead to the rest of its cluster.
+   */
+  #checkClusterIsKnown(): void {
+    const { catalog, links, nodeId } = this.#joined()
+    const clusterId = this.#clusterId
+    this.#electorate.note(this.#voters())
+    if (this.#electorate.hasMetOthers) return
+    if (catalog.nodes({ clusterId }).some(({ node_id }) => node_id !== nodeId)) return
+    const foreign = links.connected().filter((id) => links.clusterOf(id) !== clusterId)
+    if (this.#seeds.difference(new Set([nodeId])).size > foreign.length)
+      throw new ProposalError(
+        'this node has not joined its cluster, so it cannot know how many votes are needed: propose again once it has reached its peers, or pass majority: false to let it decide alone',
+      )
   }
 
   #isGone(id: string): boolean {

@@ -227,6 +227,21 @@ describe('a proposal with default options', () => {
     expect(await outcome()).not.toBe('committed')
   })
 
+  it('is refused by a node that has not reached its seeds since its start', async () => {
+    const { fabric, outcome } = await threeNodes()
+    await fabric.crash(2)
+    for (const other of [0, 1]) {
+      fabric.cut(2, other)
+      fabric.cut(other, 2)
+    }
+    await fabric.start(2)
+    await fabric.advance(5_000)
+    const proposals = fabric.node(2).proposals as NodeProposals
+    expect(() => proposals.propose('quota', 900)).toThrow('has not joined its cluster')
+    expect(proposals.list()).toEqual([])
+    expect(await outcome()).not.toBe('committed')
+  })
+
   it('needs no vote of the nodes that have left', async () => {
     const { fabric, outcome } = await threeNodes()
     for (const other of [1, 2]) await fabric.settle(fabric.node(other).stop())
