@@ -37,7 +37,7 @@ const TEXTS = {
   'record is lost': (step: string) =>
     `the record of step '${step}' was not found again: rename the step`,
   'signal does not fit': (step: string, why: string) =>
-    `the wait '${step}' has a stored signal that the contract refuses (${why}). The run keeps it: deploy a contract that accepts it. A retry on this contract skips it`,
+    `the wait '${step}' has a stored signal that the contract refuses (${why}). The run keeps it: deploy a contract that accepts it, and retry the run. To go on without it, fork the run from this wait`,
   'retryDelayMs has thrown': (step: string, why: string) =>
     `retryDelayMs of step '${step}' has thrown (${why}): correct it`,
   'retryDelayMs is invalid': (step: string, given: string) =>

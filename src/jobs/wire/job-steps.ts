@@ -73,7 +73,7 @@ export type StepState = 'waiting' | 'completed' | 'failed' | 'timed_out'
  * - `thrown`: the function has thrown an error of its own, so it was inside no step.
  * - `unfit`: a worker has handed the run back, because its code does not fit these records.
  * - `declined`: it has refused a request, or has failed to answer it. See
- *   {@link StepRecord.answer}. With {@link StepRecord.unfit_signal}, a signal has failed it.
+ *   {@link StepRecord.answer}.
  */
 export type RunNote =
   | 'start'
@@ -123,8 +123,6 @@ export interface StepRecord {
   readonly wake_at?: number | undefined
   /** The place of the job's signal with which the step has ended. */
   readonly signal?: number | undefined
-  /** The place of a signal that the contract has refused. It stays unused. */
-  readonly unfit_signal?: number | undefined
   readonly job?: { readonly queue_name: string; readonly job_id: string } | undefined
   /** The user whose prefix the submission adds to the id of `job`. A stored plan may lack it. */
   readonly user?: string | undefined

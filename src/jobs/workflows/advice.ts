@@ -32,6 +32,8 @@ const TEXTS = {
     `run ${run} has asked for a step inside step '${step}' after that was aborted, so the inner step does not run. If it is a cleanup, begin it outside of '${step}'`,
   'late branch': ({ run }) =>
     `a branch of run ${run} has asked for a step after its race or shield had ended, so that step does not run. A branch should await only the steps that it has begun itself`,
+  'left signal': ({ run, step }) =>
+    `the wait '${step}' of run ${run} has lost a race, so it leaves its signal to a later wait, and the run goes on without it. If it must keep listening, give its promise a handler of its own, such as catch. If not, begin it through the argument of a branch of run.race`,
   'limit is unavailable': ({ reason }) => `${reason}`,
   'lost wait': ({ run, step }) =>
     `the wait '${step}' of run ${run} has used a signal, although the function did not seem to await it. The worker cannot be sure that a wait has lost if its promise has several handlers, or if the race is hand-written. Use run.race, a list of signals or timeoutMs instead`,

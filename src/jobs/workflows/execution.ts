@@ -421,6 +421,7 @@ export class Execution implements StepHost {
   /** Never rejects. */
   async #act(step: OpenStep, act: () => Promise<StepChange | undefined>): Promise<void> {
     this.#agenda.acting.add(step)
+    if (this.waits.lost.size > 0) for (const wait of this.waits.lost) wait.adviseOfLeftSignal()
     const noteEnd = this.#untraced?.noteAct(step)
     try {
       const outers = step.kind === 'step' ? this.#untraced?.outers : undefined

@@ -16,8 +16,11 @@ const SUSPENDED_MS_MIN = 100
 const POLLING_MS_MAX = 1_000
 /** Watching a run costs a request, so a delivery that is over within this time does without. */
 const WATCHED_AFTER_MS = 100
-/** A run whose function may await I/O is replayed after pauses that begin and grow like this. */
-const RECHECK = { firstSeconds: 10, factor: 4 }
+/**
+ * A run whose function may await I/O is replayed after pauses that begin and grow like this. Most
+ * such runs only await a promise with two handlers, so the pauses grow fast.
+ */
+const RECHECK = { firstSeconds: 10, factor: 60 }
 
 const { nextTick } = (globalThis as { process?: { nextTick?(fn: () => void): void } }).process ?? {}
 

@@ -45,6 +45,8 @@ export class WaitStep extends OpenStep {
   #lostAtSignals: number | undefined
   /** The value of the signal that this execution has chosen, as its schema returned it. */
   #checked: { readonly value: unknown } | undefined
+  /** Whether the step needs a record before it looks at a signal again. */
+  #mustBegin = false
 
   constructor(init: StepInit, wait: WaitInit) {
     super(init)
@@ -116,9 +118,21 @@ export class WaitStep extends OpenStep {
     return ((await this.#probe?.state()) ?? 'awaited') === 'awaited'
   }
 
+  override beforeEndlessWait(): void {
+    this.adviseOfLeftSignal()
+  }
+
+  /** The run is going on as if no signal had come, although the step may be meant to listen. */
+  adviseOfLeftSignal(): void {
+    if (!this.isLost || !this.hasUnusedSignal) return
+    const { deps, store } = this.host
+    deps.adviseOnce('left signal', { run: store.message.messageId, step: this.name })
+  }
+
   nextMove(waiting: StepRecord | undefined): StepMove {
     const withdrawal = this.withdrawal(waiting)
     if (withdrawal !== undefined) return withdrawal
+    if (waiting === undefined && this.#mustBegin) return this.#begin()
     const { store } = this.host
     const { started_at = store.now(), wake_at: deadline = NEVER } = waiting ?? {}
     const signal = this.#oldestSignal()
@@ -159,12 +173,32 @@ export class WaitStep extends OpenStep {
 
   /** Another wait may be the first for a signal, and a lost one may have to time out. */
   #reviewOthers(): void {
-    const { waits } = this.#init
+    this.#reviewFirsts()
+    for (const lost of this.#init.waits.lost)
+      if (lost.#init.timeoutMs !== NEVER) this.host.review(lost)
+  }
+
+  #reviewFirsts(): void {
     for (const name of this.signalNames) {
-      const first = waits.firstFor(name)
+      const first = this.#init.waits.firstFor(name)
       if (first !== undefined) this.host.review(first)
     }
-    for (const lost of waits.lost) if (lost.#init.timeoutMs !== NEVER) this.host.review(lost)
+  }
+
+  /**
+   * Probes along the line of a signal until its first wait is certain. The execution probes all
+   * lost waits after each decision, so a decision for each of them would take quadratic time.
+   */
+  async #probeLine(name: string): Promise<WaitStep | undefined> {
+    let wait: WaitStep | undefined = this
+    while (wait !== undefined) {
+      await wait.probe()
+      const first = this.#init.waits.firstFor(name)
+      if (first === wait) break
+      wait.#reviewFirsts()
+      wait = first
+    }
+    return wait
   }
 
   #hasSignalUpTo(time: number): boolean {
@@ -198,8 +232,7 @@ export class WaitStep extends OpenStep {
   }
 
   async #take(signal: PlacedSignal, started_at: number): Promise<StepChange | undefined> {
-    await this.probe()
-    const isFirst = this.#init.waits.firstFor(signal.name) === this
+    const isFirst = (await this.#probeLine(signal.name)) === this
     this.#checked = isFirst ? await this.accept(signal) : undefined
     if (this.#checked === undefined) return void this.#reviewOthers()
     return { state: 'completed', started_at, signal: signal.place }
@@ -208,21 +241,16 @@ export class WaitStep extends OpenStep {
   /**
    * A signal that the contract refuses was confirmed all the same, by a sender with another
    * contract or with none. It fails the run and stays unused, so that a retry on a corrected
-   * contract gets it. A retry on a contract that still refuses it is the decision to skip it.
-   * @throws {WorkflowDefinitionError} If the signal does not fit, and has not failed the run yet.
+   * contract gets it. The step is stored before that, so that a fork can begin at it.
+   * @throws {WorkflowDefinitionError} If the signal does not fit.
    */
   protected async accept(signal: PlacedSignal): Promise<{ readonly value: unknown } | undefined> {
-    const { store } = this.host
-    const { history } = store
     try {
       return await this.check(signal)
     } catch (cause) {
       if (!(cause instanceof SchemaError)) throw cause
-      const hasFailedRun = history.records.some(
-        ({ record }) => record.unfit_signal === signal.place && record.retry !== history.retryKey,
-      )
-      if (hasFailedRun) return void history.useSignal(signal.place)
-      store.note('declined', { unfit_signal: signal.place })
+      this.#mustBegin = this.latest === undefined
+      if (this.#mustBegin) return undefined
       const problem = problemText('signal does not fit', this.name, cause.message)
       throw new WorkflowDefinitionError(problem, { cause })
     }

@@ -1,7 +1,8 @@
 /** A signal that was confirmed takes effect, also after a lost race and a change of its schema. */
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { type Client, connect, defineContract, type RunContext } from '../../../src/index.ts'
+import { AwaitProbe } from '../../../src/jobs/workflows/await-probe.ts'
 import { exportRun, replay } from '../../../src/testing.ts'
 import { startNode } from '../../support/nodes.ts'
 import { setUp } from './sim-world.ts'
@@ -115,6 +116,41 @@ describe('a wait that has lost a race', () => {
     })
   })
 
+  it('costs a signal only a few stack traces, however many others have lost', async () => {
+    const ROUNDS = 100
+    const { fabric, node, start } = await setUp()
+    node.workflow('poll', async (run) => {
+      for (let round = 0; ; round++) {
+        const paid = run.waitFor('paid', { step: `paid ${round}` })
+        const pause = run.sleep(`pause ${round}`, round < ROUNDS ? 10 : DAY_MS)
+        if (await Promise.race([paid, pause])) return round
+      }
+    })
+    const run = await start('poll')
+    await fabric.advance(10_000)
+    using probes = vi.spyOn(AwaitProbe.prototype, 'state')
+    await fabric.settle(run.signal('paid', 49))
+    expect(await fabric.settle(run.result())).toBe(ROUNDS)
+    expect(probes.mock.calls.length).toBeLessThan(8 * ROUNDS)
+  })
+
+  it.each<[string, Define]>([
+    ['takes a further step', (run) => run.step('charge', () => {})],
+    ['waits without an end', (run) => run.waitFor('other')],
+  ])('is reported if it leaves a signal, and its run %s', async (_, goOn) => {
+    const { fabric, node, start, warnings } = await setUp()
+    node.workflow('invoice', async (run) => {
+      await Promise.race([direct(run).then(() => {}), run.sleep('due', 500)])
+      await run.sleep('rest', 5_000)
+      await goOn(run)
+    })
+    const run = await start('invoice')
+    await fabric.advance(1_000)
+    await fabric.settle(run.signal('paid', 49))
+    await fabric.advance(10_000)
+    expect(warnings().filter((line) => /'in time'.*has lost a race/.test(line))).toHaveLength(1)
+  })
+
   it('leaves a request to a later answer', async () => {
     const { fabric, node, start } = await setUp()
     node.workflow('seats', async (run) => {
@@ -164,11 +200,37 @@ describe('a stored signal that a deploy has made invalid', () => {
     expect(await run.result()).toEqual({ by: 'Ada' })
   })
 
-  it('is skipped by a retry on the same contract', async () => {
-    const { run } = await failedByDeploy()
+  it('is kept through retries on a contract that still refuses it', async () => {
+    const { deploy, run, second } = await failedByDeploy()
+    for (let retries = 0; retries < 2; retries++) {
+      await run.retry()
+      await run.signal('approval', { by: 'Grace', reason: 'later' })
+      await expect(run.result()).rejects.toThrow('has a stored signal')
+    }
+    await second.stop()
+    await deploy(OLD)
     await run.retry()
-    await run.signal('approval', { by: 'Ada', reason: 'late' })
-    expect(await run.result()).toEqual({ by: 'Ada', reason: 'late' })
+    expect(await run.result()).toEqual({ by: 'Ada' })
+  })
+
+  it('is left behind by a fork, even if it came before its wait', async () => {
+    const node = await startNode()
+    const client = await connect({ url: node.url, contract: contractWith(NEW) })
+    onTestFinished(() => client.close())
+    const signalled = Promise.withResolvers<void>()
+    async function define(run: RunContext) {
+      await run.step('ask', () => signalled.promise)
+      await run.sleep('rest', 1)
+      return refund(run)
+    }
+    await (client as unknown as Client).workflow('refund', define, { onError() {} }).ready
+    const run = await node.workflows.start('refund', null)
+    await run.signal('approval', { by: 'Ada' })
+    signalled.resolve()
+    await expect(run.result()).rejects.toThrow('has a stored signal')
+    const fork = await node.workflows.fork('refund', run.id, { from: 'approval' })
+    await fork.signal('approval', { by: 'Ada', reason: 'late' })
+    expect(await fork.result()).toEqual({ by: 'Ada', reason: 'late' })
   })
 
   it('is found by a replay before the deploy', async () => {

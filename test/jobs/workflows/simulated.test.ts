@@ -112,11 +112,11 @@ describe('a contract', () => {
     // @ts-expect-error The signal needs a date.
     await expect(fabric.settle(run.signal('back', { on: 'never' }))).rejects.toThrow('signal back')
     const client = await fabric.client(0)
+    const other = await fabric.settle(node.workflows.start('trip', { from }))
     await fabric.settle(
-      client.untyped.call('queue_job_signal', run.queue, run.id, 'back', 'unchecked'),
+      client.untyped.call('queue_job_signal', other.queue, other.id, 'back', 'unchecked'),
     )
-    await expect(fabric.settle(run.result())).rejects.toThrow('signal that the contract refuses')
-    await fabric.settle(run.retry())
+    await expect(fabric.settle(other.result())).rejects.toThrow('signal that the contract refuses')
     await fabric.settle(run.signal('back', { on }))
     const result = await fabric.settle(run.result())
     expectTypeOf(result).toEqualTypeOf<Date[]>()

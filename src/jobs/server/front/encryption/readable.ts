@@ -73,7 +73,6 @@ const EXPOSURES: Exposures = {
     is_submitted: 'readable',
     lent: 'readable',
     reopened_for: 'readable',
-    unfit_signal: 'readable',
     before: 'readable',
     generation: 'readable',
     retry: 'readable',
