@@ -1,6 +1,7 @@
 /** A publication that is confirmed is in each of its routed queues. In virtual time. */
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { SettingsInput } from '../../../src/index.ts'
+import { TopicRoutes } from '../../../src/jobs/server/registry/topic-routes.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { createFederation } from '../../cluster/fabric/clusters.ts'
 
@@ -68,6 +69,25 @@ it.each(['stop', 'crash'] as const)('is refused after a %s of the stored queue',
   await fabric.advance(30_000)
   await fabric.settle(client.publish('orders.new', 'kept'))
   expect(await waiting()).toEqual(['kept'])
+})
+
+it('answers the other publications of a batch although a local queue hangs', async () => {
+  const { fabric } = await withRoute(false)
+  const client = await fabric.client(0)
+  await fabric.settle(Promise.all([1, 2, 3].map((number) => client.publish('other', number))))
+  using _ = vi
+    .spyOn(TopicRoutes.prototype, 'outcomesOf')
+    .mockImplementation(({ topic }) =>
+      topic === 'other' ? undefined : [{ queue: 'orders', result: new Promise<never>(() => {}) }],
+    )
+  const topics = ['other', 'other', 'orders.new', 'other']
+  const outcomes = Promise.allSettled(topics.map((topic) => client.publish(topic, 1)))
+  expect(await fabric.settle(outcomes)).toMatchObject([
+    { status: 'fulfilled' },
+    { status: 'fulfilled' },
+    { reason: { code: 'operation_refused' } },
+    { status: 'fulfilled' },
+  ])
 })
 
 it.each([{ priority: 9 }, { weight: 2 }])(

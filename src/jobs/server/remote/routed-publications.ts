@@ -8,7 +8,7 @@ import type {
   PublicationKeeper,
   PublicationOutcome,
 } from '../../../cluster/contract/index.ts'
-import type { Cancel, Env } from '../../../core/base/index.ts'
+import { type Cancel, type Env, isThenable } from '../../../core/base/index.ts'
 import type { PublicationOrigin } from '../../../core/pubsub/index.ts'
 import {
   type FabricMessage,
@@ -46,6 +46,7 @@ const AWAITED_MAX = 100_000
 
 const UNREACHABLE = readQueueRefusal('its node cannot be reached')
 const UNANSWERED = readQueueRefusal('its node has not answered in time, and may have the message')
+const UNSTORED = readQueueRefusal('its storage has not answered in time, and may have the message')
 const UNROUTED = readQueueRefusal('its route has just ended')
 const OVERLOADED = readQueueRefusal(`${AWAITED_MAX} publications already wait for other nodes`)
 
@@ -89,7 +90,7 @@ export class RoutedPublications implements PublicationKeeper {
 
   confirm(message: Message, receipts?: PublicationOutcome): PublicationOutcome | undefined {
     const outcomes = this.#deps.queues()?.routes.outcomesOf(message)
-    return outcomes === undefined ? receipts : firstRefusal(message.topic, outcomes, receipts)
+    return outcomes === undefined ? receipts : this.#firstRefusal(message.topic, outcomes, receipts)
   }
 
   sendReceipt(message: Message, { cluster, from, node }: PublicationOrigin): void {
@@ -136,6 +137,28 @@ export class RoutedPublications implements PublicationKeeper {
     for (const key of this.#awaited.keys()) this.#giveUp(key, UNANSWERED)
   }
 
+  /** One acknowledgement covers a whole batch, so a storage that hangs must not hold it up. */
+  async #firstRefusal(
+    topic: string,
+    outcomes: readonly RouteOutcome[],
+    receipts: PublicationOutcome | undefined,
+  ): PublicationOutcome {
+    const late = Promise.withResolvers<'late'>()
+    const cancelTimer = outcomes.some(({ result }) => isThenable(result))
+      ? this.#deps.env.timers.after(RECEIPT_MS, () => late.resolve('late'))
+      : undefined
+    try {
+      for (const { queue, result } of outcomes) {
+        const answer = await Promise.race([result, late.promise])
+        const why = answer === 'late' ? UNSTORED : answer && refusalIn(answer)
+        if (why !== undefined) return refusal(topic, queue, why)
+      }
+      return receipts
+    } finally {
+      cancelTimer?.()
+    }
+  }
+
   #giveUp(key: string, why: QueueRefusal): void {
     const { queues, topic } = this.#awaited.get(key) as OpenPublication
     const [first] = queues
@@ -148,18 +171,6 @@ export class RoutedPublications implements PublicationKeeper {
     cancelTimer()
     outcome.resolve(why)
   }
-}
-
-async function firstRefusal(
-  topic: string,
-  outcomes: readonly RouteOutcome[],
-  receipts: PublicationOutcome | undefined,
-): PublicationOutcome {
-  for (const { queue, result } of outcomes) {
-    const why = refusalIn((await result) ?? { error_message: null })
-    if (why !== undefined) return refusal(topic, queue, why)
-  }
-  return receipts
 }
 
 function refusalIn(answer: {
