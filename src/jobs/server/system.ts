@@ -54,6 +54,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
   subjects: { queue: queueSubject, tags: clusterSubject, event: clusterSubject },
   includedRights: {
     queue_declare: ['queue_update'],
+    queue_delete: ['queue_purge_preview'],
     queue_list: ['queue_counts'],
     // The list of limits has the ids of runs.
     queue_job_list: ['queue_limit_list', 'queue_run_list'],

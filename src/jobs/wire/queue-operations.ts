@@ -214,7 +214,10 @@ export const QUEUE_OPERATIONS = {
   },
   queue_purge_preview: {
     summary: 'Say what a purge would remove.',
-    input: wholeQueue,
+    input: {
+      ...wholeQueue,
+      of_deletion: optional<boolean>('bool', 'count what deleting the queue would remove', false),
+    },
     output: output<{ readonly summary: string }>(),
   },
   queue_redrive: {

@@ -105,6 +105,13 @@ const share = numberParser('a number above 0 and up to 1', (number) => number > 
 /** The timeout for changes to a whole queue, which may have to remove a million messages. */
 const BULK_CHANGE_TIMEOUT_MS = 120_000
 
+const REMOVED = {
+  queue_discard: 'The contents of the set-aside copies of',
+  queue_delete: 'The options and all contents of',
+  queue_purge: 'The waiting messages and jobs of',
+}
+type Removal = keyof typeof REMOVED
+
 export function declareQueueCommands(queue: Command): void {
   declareQueues(queue)
   declareSend(queue)
@@ -289,14 +296,8 @@ function declareMessageList(
 
 /** Declares the commands that change a whole queue. They can take a long time. */
 function declareChanges(queue: Command): void {
-  const plain = [
-    'queue_pause',
-    'queue_resume',
-    'queue_merge',
-    'queue_discard',
-    'queue_delete',
-  ] as const
-  const change = (name: string, fun: (typeof plain)[number] | 'queue_purge', flags: ClusterFlags) =>
+  const plain = ['queue_pause', 'queue_resume', 'queue_merge'] as const
+  const change = (name: string, fun: (typeof plain)[number] | Removal, flags: ClusterFlags) =>
     request(
       flags,
       fun,
@@ -308,20 +309,34 @@ function declareChanges(queue: Command): void {
   for (const fun of plain)
     commandOf(queue, fun).action((name: string, flags: ClusterFlags) => change(name, fun, flags))
 
-  commandOf(queue, 'queue_purge')
-    .option('--yes', 'do not ask for confirmation')
-    .action(async (name: string, flags: ClusterFlags & { readonly yes?: boolean }) => {
-      if (flags.yes !== true && !process.stdin.isTTY)
-        throw new UsageError('Purging removes messages for good; confirm it with --yes.')
-      if (flags.yes !== true)
-        await withClient(flags, async (client) => {
-          const kwargs = { queue_name: name, ...clusterOf(flags) }
-          const { summary } = JSON.parse(await ask(client, 'queue_purge_preview', kwargs))
-          if (!(await confirmed(`${summary}. Continue?`)))
-            throw new CommandFailure('Nothing was removed.')
-        })
-      await change(name, 'queue_purge', flags)
-    })
+  for (const fun of Object.keys(REMOVED) as Removal[])
+    commandOf(queue, fun)
+      .option('--yes', 'do not ask for confirmation')
+      .action(async (name: string, flags: ClusterFlags & { readonly yes?: boolean }) => {
+        if (flags.yes !== true) await confirmRemoval(fun, name, flags)
+        await change(name, fun, flags)
+      })
+}
+
+/** Without a terminal, a purge needs `--yes`, and the other removals go ahead. */
+async function confirmRemoval(fun: Removal, name: string, flags: ClusterFlags): Promise<void> {
+  if (fun !== 'queue_purge' && !(process.stdin.isTTY && process.stdout.isTTY)) return
+  if (!process.stdin.isTTY)
+    throw new UsageError('Purging removes messages for good; confirm it with --yes.')
+  await withClient(flags, async (client) => {
+    const kwargs = { queue_name: name, of_deletion: fun === 'queue_delete', ...clusterOf(flags) }
+    const uncounted = `${REMOVED[fun]} ${name} are deleted, including open runs and pending events`
+    // A queue that cannot be counted, as with a failing storage, may still have to be removed.
+    const summary =
+      fun === 'queue_discard'
+        ? uncounted
+        : await ask(client, 'queue_purge_preview', kwargs).then(
+            (text) => textAt(JSON.parse(text), 'summary'),
+            (error: Error) => `${uncounted}. They cannot be counted (${error.message})`,
+          )
+    if (!(await confirmed(`${summary}. Continue?`)))
+      throw new CommandFailure('Nothing was removed.')
+  })
 }
 
 function declareSchedules(queue: Command): void {

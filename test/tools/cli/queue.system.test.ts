@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { createNode, type Node, type NodeQueues } from '../../../src/node/app/index.ts'
 import { addQueue } from '../../support/add-queue.ts'
+import { startNode } from '../../support/nodes.ts'
 import { endLeftovers, mpreg, startMpreg } from '../../support/run-mpreg.ts'
 
 describe('a message whose send got no reply', () => {
@@ -205,6 +206,28 @@ describe('purging a queue', () => {
     const { code, stdout } = await purge('--yes')
     expect({ code, ...JSON.parse(stdout) }).toMatchObject({ code: 0, purged: 2 })
     await node.stop()
+  })
+})
+
+describe('a removal on a terminal', () => {
+  it('says what is lost and asks, also without a count, while a script is not asked', async () => {
+    const node = await startNode()
+    await node.declareQueue('orders')
+    await node.queues?.sendAnywhere('orders', 1, { topic: 't' })
+    const terminal = {
+      MPREG_URL: node.url,
+      NODE_OPTIONS: '--import=data:text/javascript,process.stdin.isTTY=process.stdout.isTTY=true',
+    }
+    for (const [command, name, question] of [
+      ['delete', 'orders', 'orders is deleted with 1 message and 0 dead letters. Continue?'],
+      ['discard', 'orders', 'including open runs and pending events. Continue?'],
+      ['purge', 'other', 'They cannot be counted'],
+    ] as const) {
+      const { code, stderr } = await startMpreg(['queue', command, name], terminal).finished
+      expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining(question) })
+    }
+    const { stdout } = await mpreg(['queue', 'delete', 'orders'], { MPREG_URL: node.url })
+    expect(JSON.parse(stdout)).toMatchObject({ deleted: true })
   })
 })
 

@@ -20,7 +20,13 @@ import {
   isUnchanged,
   updatedConfig,
 } from '../registry/option-changes.ts'
-import { nounOf, purgePreview, removedWork } from '../service/removed-work.ts'
+import {
+  contentsOf,
+  deletionPreview,
+  nounOf,
+  purgePreview,
+  removedWork,
+} from '../service/removed-work.ts'
 import type { QueueApi } from '../serving/queue-api.ts'
 import { markOf, moveDeadLetters, moveWaiting } from './move-messages.ts'
 
@@ -307,8 +313,7 @@ export const queueActions = [
     title: 'Delete queue',
     description: 'Delete a queue with all its messages, jobs, runs, dead letters and schedules',
     confirm: true,
-    preview: async (queues, { name }) =>
-      `${name} is deleted with ${await contentsOf(queueOf(queues, name))}`,
+    preview: (queues, { name }) => deletionPreview(queueOf(queues, name)),
     async run(queues, { isResumed, name }) {
       const isThere = queues.get(name) !== undefined
       if (!isThere && isResumed) return {}
@@ -323,14 +328,6 @@ export const queueActions = [
     },
   }),
 ]
-
-/** Names all that the deletion of a queue removes. */
-async function contentsOf(queue: Queue): Promise<string> {
-  const { text } = await removedWork(queue, { withInFlight: true })
-  const dead = counted(queue.statistics().dead_letters, 'dead letter')
-  const { outcomes_kept: ended } = queue.jobs.summary()
-  return ended === 0 ? `${text} and ${dead}` : `${text}, ${dead} and ${counted(ended, 'ended job')}`
-}
 
 /** A value that is not JSON, such as `priority`, is taken as text. */
 function optionIn({ option, value }: { option: string; value: string }): Partial<QueueConfig> {

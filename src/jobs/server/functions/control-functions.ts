@@ -9,7 +9,7 @@ import { QueueNotFoundError } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { Operation } from '../service/operation.ts'
 import { operationAtQueue } from '../service/operation.ts'
-import { purgePreview } from '../service/removed-work.ts'
+import { deletionPreview, purgePreview } from '../service/removed-work.ts'
 import type { FabricAccess } from '../serving/fabric-access.ts'
 
 export function controlFunctions(access: FabricAccess, queues: QueueRegistry): Operation[] {
@@ -28,8 +28,8 @@ export function controlFunctions(access: FabricAccess, queues: QueueRegistry): O
     ),
     operationAtQueue(access, 'queue_pause', (queue) => setPaused(access, queue, true)),
     operationAtQueue(access, 'queue_resume', (queue) => setPaused(access, queue, false)),
-    operationAtQueue(access, 'queue_purge_preview', async (queue) => ({
-      summary: await purgePreview(queue),
+    operationAtQueue(access, 'queue_purge_preview', async (queue, { of_deletion }) => ({
+      summary: await (of_deletion ? deletionPreview(queue) : purgePreview(queue)),
     })),
     operationAtQueue(access, 'queue_purge', async (queue) => ({
       purged: await queue.purge(),

@@ -33,6 +33,18 @@ export async function purgePreview(queue: Queue): Promise<string> {
   return `${sentence}. A deleted run does not clean up, and cannot be retried`
 }
 
+export async function deletionPreview(queue: Queue): Promise<string> {
+  return `${queue.name} is deleted with ${await contentsOf(queue)}`
+}
+
+/** Names all that the deletion of a queue removes. */
+export async function contentsOf(queue: Queue): Promise<string> {
+  const { text } = await removedWork(queue, { withInFlight: true })
+  const dead = counted(queue.statistics().dead_letters, 'dead letter')
+  const { outcomes_kept: ended } = queue.jobs.summary()
+  return ended === 0 ? `${text} and ${dead}` : `${text}, ${dead} and ${counted(ended, 'ended job')}`
+}
+
 /** Rejects with `StorageError` if the storage fails. */
 export async function removedWork(
   queue: Queue,
