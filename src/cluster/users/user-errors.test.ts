@@ -95,6 +95,7 @@ describe('the filter of errors', () => {
   it.each([
     [{ user_error: 'sold out' }, 'sold out'],
     [{ state: 'cancelled' }, 'the reason is not shown to users'],
+    [{ state: 'cancelled', error: 'an operator cancelled it' }, 'an operator cancelled it'],
     [{ state: 'cancelled', error: RUN_TIMED_OUT }, RUN_TIMED_OUT],
     [{ state: 'expired', error: 'it waited too long' }, 'it waited too long'],
   ])('shows of a job with %j the error "%s"', (more, shown) => {

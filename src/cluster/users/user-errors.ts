@@ -16,7 +16,7 @@ import {
   traceIdOf,
 } from '../../core/base/index.ts'
 import { type RequestSource, traceKeyOfRequest } from '../../core/rpc/index.ts'
-import { logOncePer, type OncePer } from '../../core/telemetry/index.ts'
+import { logOncePer, type OncePer, OWN_REASONS } from '../../core/telemetry/index.ts'
 import {
   authorOf,
   encodeJson,
@@ -133,12 +133,10 @@ export class UserErrors {
       case 'refusal':
         if (!NODE_ADDRESS.test(`${message} ${details}`)) return whole
         break
-      case 'contract': {
-        if (isAboutJobs(asked)) return whole
-        const hidden = this.#text(message, asked)
-        return { code: RPC_CODES.executionFailed, message: 'RPC execution failed', details: hidden }
-      }
+      case 'contract':
+        return isAboutJobs(asked) ? whole : this.#asFailedCall(message, asked)
       case 'failure':
+        if (given.isPlain) return this.#asFailedCall(message, asked)
         break
     }
     const { missing_function, waits } = Object(explanation) as Fields
@@ -163,7 +161,7 @@ export class UserErrors {
     if (typeof error !== 'string') return null
     if (typeof written === 'string') return written
     if (error === RUN_TIMED_OUT || STATES_WITH_OWN_ERROR.includes(state)) return error
-    if (state === 'cancelled') return HIDDEN_REASON
+    if (state === 'cancelled') return OWN_REASONS.has(error) ? error : HIDDEN_REASON
     // The worker has logged this error, and the job's record keeps it until an erasure.
     return fixedSentence(typeof traceId === 'string' ? traceId : ownTraceKey(`${queue}`, `${id}`))
   }
@@ -172,6 +170,11 @@ export class UserErrors {
   hide(text: string, traceKey?: string): string {
     if (!text.includes(HIDDEN)) this.#logForm(text, traceKey)
     return fixedSentence(traceKey)
+  }
+
+  #asFailedCall(message: string, asked: UserRequest | undefined): RpcErrorObject {
+    const details = this.#text(message, asked)
+    return { code: RPC_CODES.executionFailed, message: 'RPC execution failed', details }
   }
 
   /** Returns the text of an error, which may begin with its class, as a user may see it. */
@@ -218,7 +221,7 @@ export class UserErrors {
 
   /** The members that are left out name the nodes and clusters on the call's way. */
   #remoteFailure(value: Fields, asked: UserRequest | undefined): Fields {
-    const { code, command, details, error, error_type: type, message, reason } = value
+    const { code, command, details, error, error_type: type, isPlain, message, reason } = value
     if (type === undefined) {
       this.#logForm(encodeJson(value), undefined)
       const isWord = /^\w+$/.test(String(reason ?? ''))
@@ -226,7 +229,7 @@ export class UserErrors {
     }
     const failure =
       typeof code === 'number' && typeof message === 'string'
-        ? this.failure({ code, message, details }, asked)
+        ? this.failure({ code, message, details, ...(isPlain === true && { isPlain }) }, asked)
         : undefined
     if (failure !== undefined && authorOf(failure) !== 'failure')
       return { error: failure.message, command, error_type: 'RpcError', ...failure }

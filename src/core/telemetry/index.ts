@@ -245,7 +245,7 @@ export {
 export * from './errors/error-forms.ts'
 export { messageOf } from './errors/error-phrases.ts'
 export type { RecentErasures } from './errors/recent-erasures.ts'
-export { strictErrorText } from './errors/strict-error.ts'
+export { OWN_REASONS, strictErrorText } from './errors/strict-error.ts'
 export { EvidenceRefusedError } from './evidence.ts'
 export {
   createLog,

@@ -63,6 +63,11 @@ export interface RpcErrorObject {
    * not choose this object itself, and its error has a code, a status, details or a cause.
    */
   readonly cause?: unknown
+  /**
+   * Set if the function has rejected with a plain object. Many clients of APIs reject with the body
+   * of an error in that form, so the application's users do not get it.
+   */
+  readonly isPlain?: true
 }
 
 /**
@@ -99,6 +104,8 @@ export class RpcError extends MpregError {
   readonly details: unknown
   /** Candidates and reasons, if the node explained its decision. */
   readonly explanation?: unknown
+  /** @internal */
+  declare readonly isPlain?: true
   readonly #wireMessage: string
 
   /**
@@ -115,11 +122,13 @@ export class RpcError extends MpregError {
     this.code = CODE_NAMES.get(error.code) ?? `rpc_${error.code}`
     this.details = error.details ?? null
     if (error.explanation !== undefined) this.explanation = error.explanation
+    if ((error as RpcErrorObject).isPlain) this.isPlain = true
   }
 
   toObject(): RpcErrorObject {
-    const object = { code: this.rpcCode, message: this.#wireMessage, details: this.details }
-    return this.explanation === undefined ? object : { ...object, explanation: this.explanation }
+    const { details, explanation, isPlain, rpcCode: code } = this
+    const object = { code, message: this.#wireMessage, details, ...(isPlain && { isPlain }) }
+    return explanation === undefined ? object : { ...object, explanation }
   }
 }
 

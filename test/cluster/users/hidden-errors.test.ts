@@ -46,7 +46,11 @@ const FOR_USERS = {
   'a UserFacingError': () => new UserFacingError(WRITTEN, { cause: new Error(SECRET) }),
   'a subclass of it': () => new SoldOutError(WRITTEN),
 }
-const THROWN: Record<string, () => unknown> = { ...FOR_SERVERS, ...FOR_USERS }
+const THROWN: Record<string, () => unknown> = {
+  ...FOR_SERVERS,
+  ...FOR_USERS,
+  'refused arguments': () => new SchemaError(`invalid call of charge: card: ${SECRET}`, []),
+}
 
 const fail = (kind: unknown): never => {
   throw THROWN[String(kind)]?.()
@@ -130,6 +134,36 @@ describe('a user', () => {
     const isShown = (seen: string) => seen.includes(WRITTEN) && !LEAK.test(seen)
     expect((await seenOf(kind)).filter(([, seen]) => !isShown(seen))).toEqual([])
   })
+
+  it.each(['the body of an answer', 'refused arguments'])(
+    'does not get %s from a call that the application has made',
+    async (kind) => {
+      const { logIn, node, other } = await startShop()
+      const ada = await logIn(ADA)
+      node.register('outer', (fun: string) => node.call(fun, kind))
+      await other.declareQueue('calls', { maxRetries: 0 })
+      other.consume('calls', ({ payload }) => other.call(String(payload), kind), { onError() {} })
+      const quiet = { onError() {} }
+      await other.workflow(
+        'calling',
+        (run, fun) => run.step('call', () => other.call(String(fun), kind), { retries: 0 }),
+        quiet,
+      ).ready
+      for (const fun of ['near', 'far']) {
+        const job = await other.submit('calls', fun, { user: ADA.id })
+        const run = await other.workflows.start('calling', fun, { user: ADA.id })
+        expect(await seenIn(node.call('outer', fun))).toContain(SECRET)
+        for (const seen of await Promise.all([
+          seenIn(ada.call('outer', fun)),
+          seenIn(ada.job('calls', job.id).result()),
+          seenIn(ada.workflows.get('calling', run.id).result()),
+        ])) {
+          expect(seen).not.toMatch(LEAK)
+          expect(seen).toMatch(HIDDEN)
+        }
+      }
+    },
+  )
 
   it('finds no error in the topics of a request, and no reason of a cancellation', async () => {
     const { logIn, other } = await startShop()

@@ -29,6 +29,8 @@ describe.each(Object.entries(SCHEMAS))('with %s', (_, schema) => {
         one: { params, returns: schema },
         parts: { params, yields: schema },
         rows: { params: [], returns: schema },
+        bare: { params, returns: schema },
+        pair: { params, returns: z.array(user).min(2) },
       },
       queues: { jobs: { payload: z.number(), result: schema } },
       workflows: { flow: { input: z.number(), result: schema } },
@@ -44,6 +46,12 @@ describe.each(Object.entries(SCHEMAS))('with %s', (_, schema) => {
     node.register('one', resultAt)
     node.register('parts', function* (at: number) {
       yield resultAt(at)
+    })
+    node.register('bare', function* (at: number) {
+      yield WRONG[at]
+    })
+    node.register('pair', function* (at: number) {
+      yield* [ROW, WRONG[at] ?? ROW]
     })
     node.register('rows', function* () {
       yield [ROW]
@@ -83,6 +91,10 @@ describe.each(Object.entries(SCHEMAS))('with %s', (_, schema) => {
         expect(await seen(way(at))).toMatch(/^(?!.*hunter2).*does not fit the contract/s)
     }
     expect(attempts).toBe(ways.length * (1 + WRONG.length))
+    expect(await seen(client.call('pair', -1))).toBe("[ { name: 'Ada' }, { name: 'Ada' } ]")
+    for (const fun of ['bare', 'pair'])
+      for (const at of [1, 2])
+        expect(await seen(client.call(fun, at))).toMatch(/^(?!.*hunter2).*does not fit the/s)
     for (const call of [() => client.call('rows'), () => Array.fromAsync(client.stream('rows'))])
       expect(await seen(call())).toMatch(/^(?!.*hunter2).*does not fit the contract/s)
   })

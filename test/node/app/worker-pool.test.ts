@@ -140,7 +140,12 @@ describe('what a worker function throws', () => {
   it('becomes an RpcError if it was a plain object with a code and a message', async () => {
     const error = await failure(open(), 'rejectObject', 78)
     expect(error).toBeInstanceOf(RpcError)
-    expect((error as RpcError).toObject()).toEqual({ code: 78, message: 'custom', details: null })
+    expect((error as RpcError).toObject()).toEqual({
+      code: 78,
+      message: 'custom',
+      details: null,
+      isPlain: true,
+    })
   })
 
   it('does not have to be an Error', async () => {

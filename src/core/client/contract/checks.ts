@@ -26,7 +26,7 @@ import type { Message } from '../topics/subscription.ts'
 import type { ValueSite } from '../value-warnings.ts'
 import { checkInOrder } from './check-in-order.ts'
 import { checksOwnPayload } from './own-payload.ts'
-import { checkedPart, checkedResult } from './results.ts'
+import { checkedResult } from './results.ts'
 import { RichCalls } from './rich-calls.ts'
 import type { ContractSchemas } from './schemas.ts'
 import { strip } from './strip.ts'
@@ -38,18 +38,17 @@ type Handler<M> = (message: M) => unknown
 interface Retrying<M> {
   readonly backoff?: ((attempt: number, error: unknown, message: M) => unknown) | undefined
 }
-type Report = (part: unknown) => Promise<void>
-
 /**
  * Checks a function's results, removes the fields that their schema strips, and encodes rich
  * values. It returns a promise only if the schema is asynchronous, and fails with
  * `ResultSchemaError`.
  */
-export interface ResultStripping {
+export interface FunctionResults {
+  readonly fun: string
+  readonly returns: StandardSchema | undefined
+  readonly yields: StandardSchema | undefined
+  readonly form: ValueForm
   strip(result: unknown): unknown
-  stripPart(part: unknown): unknown
-  /** Does the same for the partial results of one call, and keeps their order. */
-  reporting(report: Report): Report
 }
 
 /**
@@ -241,30 +240,15 @@ export class ContractChecks {
   }
 
   /** Returns undefined if the results of this function leave as they are. */
-  resultsOf(fun: string): ResultStripping | undefined {
+  resultsOf(fun: string): FunctionResults | undefined {
     const schemas = Object.hasOwn(this.#tables.functions, fun)
       ? this.#tables.functions[fun]
       : undefined
     if (schemas === undefined) return undefined
     if (!schemas.returns && !schemas.yields && !this.#isRichFunction(fun)) return undefined
     const what = `the result of '${fun}'`
-    const stripPart = (part: unknown) => this.#encoded(checkedPart(schemas, part, this.#form, fun))
-    return {
-      strip: (result) => this.leaving(schemas.returns, result, what),
-      stripPart,
-      reporting(report) {
-        const order = new InOrder()
-        return async (given) => {
-          const check = () => {
-            const value = stripPart(copyValue(given))
-            return isThenable(value)
-              ? Promise.resolve(value).then((done) => ({ value: done }))
-              : { value }
-          }
-          await checkInOrder(order, check, ({ value }) => report(value))
-        }
-      },
-    }
+    const { returns, yields } = schemas
+    return { fun, returns, yields, form: this.#form, strip: (result) => this.leaving(returns, result, what) }
   }
 
   /**

@@ -5,6 +5,7 @@ import type { QueuedMessage } from '../../../jobs/client/queued-message.ts'
 import type { StandardSchema } from '../../base/index.ts'
 import { InOrder } from '../../base/index.ts'
 import type { Message } from '../topics/subscription.ts'
+import { reportingParts } from './parts.ts'
 import { checkInOrder } from './check-in-order.ts'
 import { defineContract } from './contract.ts'
 import { checkedPart } from './results.ts'
@@ -82,7 +83,8 @@ describe('a contract', () => {
     expect(checks.resultsOf('one')?.strip(EXTRA)).toEqual({ id: 1 })
     expect(await checks.resultsOf('slow')?.strip(EXTRA)).toEqual({ id: 1 })
     const report = vi.fn(async () => {})
-    await checks.resultsOf('slow')?.reporting(report)(EXTRA)
+    const slow = checks.resultsOf('slow')
+    if (slow) await reportingParts(slow, report)(EXTRA)
     expect(report).toHaveBeenCalledWith({ id: 1 })
   })
 

@@ -8,11 +8,6 @@ import { ResultSchemaError } from '../errors.ts'
 import { strip } from './strip.ts'
 import type { ValueForm } from './value-forms.ts'
 
-interface FunctionResults {
-  readonly returns?: StandardSchema | undefined
-  readonly yields?: StandardSchema | undefined
-}
-
 const PATHS_MAX = 3
 /** The key of a record is a part of the value, so a path keeps only what looks like a field. */
 const FIELD = /^(?:[a-z_$][a-z_$]{0,40}\d{0,2}|\d{1,6})$/i
@@ -44,34 +39,6 @@ export function checkedResult(
     return checked.then((done) => stripped(value, done.value), refuse)
   } catch (error) {
     return refuse(error)
-  }
-}
-
-/**
- * Does the same for a partial result. Without `yields`, an object or a list must fit `returns` as a
- * whole result or as an item of one. A text or a number has no fields to strip, and passes.
- */
-export function checkedPart(
-  { returns, yields }: FunctionResults,
-  part: unknown,
-  form: ValueForm,
-  fun: string,
-): unknown {
-  if (yields !== undefined) return checkedResult(yields, part, form, `a part of '${fun}'`)
-  if (returns === undefined || typeof part !== 'object' || part === null) return part
-  const what = `a part of '${fun}', which has no schema 'yields',`
-  const value = copyValue(part)
-  const first = (list: unknown) => (list as unknown[])[0]
-  const asItem = (error: unknown) => {
-    if (!(error instanceof ResultSchemaError)) throw error
-    const list = checkedResult(returns, [value], form, what)
-    return isThenable(list) ? list.then(first) : first(list)
-  }
-  try {
-    const whole = checkedResult(returns, value, form, what)
-    return isThenable(whole) ? whole.then(undefined, asItem) : whole
-  } catch (error) {
-    return asItem(error)
   }
 }
 

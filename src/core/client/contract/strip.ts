@@ -10,7 +10,7 @@
  * 3. Otherwise the schema renames fields, has changing defaults, or rejects the value. Then only
  *    the missing fields that it never read are stripped.
  */
-import { isThenable, type SchemaVerdict, type StandardSchema } from '../../base/index.ts'
+import { isThenable, type StandardSchema } from '../../base/index.ts'
 import { type Conforming, copyValue, RawJson } from '../../wire/browser.ts'
 import { PLAIN_JSON, type ValueForm } from './value-forms.ts'
 
@@ -57,11 +57,8 @@ export function strip(
   })
 }
 
-function then<T>(
-  verdict: Eventually<SchemaVerdict>,
-  next: (verdict: SchemaVerdict) => Eventually<T>,
-): Eventually<T> {
-  return isThenable(verdict) ? Promise.resolve(verdict).then(next) : next(verdict)
+export function then<T, U>(value: Eventually<T>, next: (value: T) => Eventually<U>): Eventually<U> {
+  return isThenable(value) ? Promise.resolve(value as Promise<T>).then(next) : next(value as T)
 }
 
 /** Drops the removable fields that `output` lacks. Unchanged parts keep their identity. */

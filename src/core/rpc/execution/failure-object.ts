@@ -28,14 +28,8 @@ import { ArgumentError } from '../functions/parameters.ts'
  * `code` and a `message`, is passed on unchanged, and so is the message of a `UserFacingError`.
  * Everything else becomes "execution failed", with one line of details. An {@link MpregError} can
  * add an `explanation` for programs to read.
- * @param isForUser Whether the caller is one of the application's users. A plain object is then not
- *   passed on, because many clients of APIs reject with the body of an error in that form.
  */
-export function failureObject(
-  error: unknown,
-  withStack: boolean,
-  { isForUser = false } = {},
-): RpcErrorObject {
+export function failureObject(error: unknown, withStack: boolean): RpcErrorObject {
   const line = errorLine(error)
   let stack: unknown
   try {
@@ -43,7 +37,7 @@ export function failureObject(
       if (isUserFacing(error))
         return { code: USER_FACING_CODE, message: error.message, details: { isUserFacing: true } }
       stack = withStack ? error.stack : undefined
-    } else if (error instanceof RpcError || (typeof error === 'object' && error && !isForUser)) {
+    } else if (typeof error === 'object' && error) {
       const { code, details, explanation, message } =
         error instanceof RpcError ? error.toObject() : (error as Partial<RpcErrorObject>)
       if (Number.isInteger(code) && typeof message === 'string') {
@@ -51,6 +45,7 @@ export function failureObject(
           code: code as number,
           message,
           details: serializable(details ?? null),
+          ...((!(error instanceof RpcError) || error.isPlain) && { isPlain: true as const }),
         }
         return explanation === undefined
           ? answer

@@ -368,10 +368,9 @@ export abstract class RequestRun {
     if (this.answered) return
     const { detailsWithStack } = this.host.options
     const error = ownFailure(thrown)
-    const isForUser = knownUser(this.source.caller) !== undefined
-    const object = failureObject(error, detailsWithStack, { isForUser })
+    const object = failureObject(error, detailsWithStack)
     // A cause may describe the server, so it never travels towards a user.
-    const hasCause = this.#commandsStarted > 0 && !isForUser
+    const hasCause = this.#commandsStarted > 0 && knownUser(this.source.caller) === undefined
     if (!this.#deniesHavingRun(object))
       return this.failAs(
         readableThrown(error),

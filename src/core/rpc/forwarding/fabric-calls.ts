@@ -371,6 +371,7 @@ export function failureOf(
           message: object.message,
           details: object.details ?? null,
           ...(object.cause !== undefined && { cause: object.cause }),
+          ...(object.isPlain && { isPlain: true }),
         }
   return { error: text, command, error_type: type, ...more }
 }

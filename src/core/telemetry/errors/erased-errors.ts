@@ -23,6 +23,8 @@ export interface ErrorSurvey {
   readonly messages: readonly string[]
   /** The messages of other jobs. */
   readonly others: readonly string[]
+  /** Set if the erased work has more messages than these. */
+  readonly isCut?: boolean
 }
 
 export interface ErrorErasure extends ErasedWork, ErrorSurvey {}
@@ -87,7 +89,8 @@ export class ErrorSurveyor {
   get survey(): ErrorSurvey {
     const { jobs, messages, others } = this.#found
     const some = (all: Set<string>) => [...all].slice(0, SURVEYED_MAX)
-    return { jobs: some(jobs), messages: some(messages), others: some(others) }
+    const isCut = messages.size > SURVEYED_MAX
+    return { jobs: some(jobs), messages: some(messages), others: some(others), isCut }
   }
 
   read(value: unknown): void {

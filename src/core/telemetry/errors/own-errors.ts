@@ -21,6 +21,7 @@ const OWN_CLASSES = new Map<string, OwnClass>([
   ['NoStorageError', { code: /^no_storage$/ }],
   ['NotStoredError', { code: /^not_stored$/ }],
   ['QueueNotFoundError', { code: /^queue_not_found$/ }],
+  ['ResultSchemaError', { code: /^result_mismatch$/ }],
   ['RpcError', { code: /^forbidden$/, advice: refusedRight }],
   ['SchemaError', { code: /^schema_mismatch$/, advice: invalidFields }],
   [

@@ -24,7 +24,7 @@ const PLACES_MAX = 5
 const CODES_MAX = 4
 
 /** MPREG itself writes these in place of an error, and some of its code decides by them. */
-const OWN_TEXTS: ReadonlySet<string> = new Set([
+export const OWN_REASONS: ReadonlySet<string> = new Set([
   '',
   CONSUMER_DISCONNECTED,
   CONSUMER_SILENT,
@@ -76,7 +76,7 @@ const OWN_PHRASES = [CALLER_DISCONNECTED, NODE_STOPPED_TEXT]
  */
 export function strictErrorText(text: string, error?: StoredError): string {
   const [place, rest] = splitPlace(text.slice(0, READ_CHARACTERS_MAX))
-  if (OWN_TEXTS.has(rest)) return place + rest
+  if (OWN_REASONS.has(rest)) return place + rest
   const [known] = STRICT_FORM.exec(rest) ?? []
   if (known !== undefined) return place + known
   const chain = chainOf(error)

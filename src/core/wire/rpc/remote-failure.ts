@@ -19,6 +19,7 @@ interface Failure {
   readonly message?: unknown
   readonly details?: unknown
   readonly cause?: unknown
+  readonly isPlain?: true
 }
 
 /**
@@ -38,7 +39,7 @@ const CAUSE_CHARACTERS_MAX = 1_000
  */
 export function remoteFailure(value: unknown): RpcErrorObject | undefined {
   if (typeof value !== 'object' || value === null) return undefined
-  const { code, command, details, error, error_type, message, cause } = value as Failure
+  const { code, command, details, error, error_type, message, cause, isPlain } = value as Failure
   if (typeof error !== 'string') return undefined
   const isFabric =
     error.startsWith(FABRIC) && (typeof command === 'string' || error === 'fabric_rpc_failed')
@@ -51,7 +52,7 @@ export function remoteFailure(value: unknown): RpcErrorObject | undefined {
     code !== RPC_CODES.commandNotFound &&
     typeof message === 'string'
   ) {
-    return { code: code as number, message, details, cause }
+    return { code: code as number, message, details, cause, ...(isPlain && { isPlain }) }
   }
   return { code: RPC_CODES.executionFailed, message: 'RPC execution failed', details: value, cause }
 }

@@ -33,8 +33,9 @@ export function messageForUsers(thrown: unknown): string | undefined {
   let error = Object(thrown)
   for (let left = WRAPPERS_MAX; left > 0 && WRAPPER_CODES.includes(error.code); left--)
     error = Object(error.cause)
-  const { details, message, rpcCode: code } = error
-  if (typeof message !== 'string') return undefined
+  const { details, isPlain, message, rpcCode: code } = error
+  // The arguments of such a call are the application's, and the issues may quote them.
+  if (typeof message !== 'string' || isPlain || error.code === 'schema_mismatch') return undefined
   const isChosen = typeof code === 'number' && authorOf({ code, details, message }) === 'function'
   return isChosen || isUserFacing(error) ? message : undefined
 }
@@ -48,7 +49,8 @@ export function messageForUsers(thrown: unknown): string | undefined {
  * - `failure`: something has gone wrong, and the text may come from any library.
  */
 export function authorOf(error: RpcErrorObject): 'function' | 'refusal' | 'contract' | 'failure' {
-  const { code, details, message } = error
+  const { code, details, isPlain, message } = error
+  if (isPlain) return 'failure'
   if (SHARED_CODES.includes(code)) {
     const isOfNode =
       (typeof details === 'string' && DETAILS_OF_NODE.test(details)) ||

@@ -15,6 +15,8 @@ export interface StoredError {
   readonly numericCode?: number
   /** The number of an `RpcError`. */
   readonly rpcCode?: number
+  /** @internal See `RpcErrorObject.isPlain`. */
+  readonly isPlain?: true
   readonly status?: number | string
   readonly statusCode?: number
   /** The error's `details` as JSON. If they are too large or are not JSON, a text says so. */
@@ -154,6 +156,7 @@ function factsOf(error: unknown): Facts {
     else if (typeof value === 'string' && !name.endsWith('Code'))
       facts[name] = shortened(value, NAME_CHARACTERS_MAX)
   }
+  if (memberOf(error, 'isPlain') === true) facts.isPlain = true
   const details = memberOf(error, 'details')
   if (details === undefined) return facts
   try {

@@ -84,8 +84,10 @@ export class ErasureAttempt {
       if ('tags' in target || order.touches(queue.name)) await this.#rewrite(queue, attempt)
     await this.#queues.noteClones((name) => 'tags' in target || order.touches(name))
     if ('tags' in target) await this.#checkForeign(target.tags)
+    // The first attempt has searched the evidence, and the one that completes will do so again.
+    const onlyIfNoted = order.hasFailedBefore && this.#queues.problems.size > 0
     // If a queue has failed too, its problem is the more useful one.
-    await this.#evidence.run().catch((error: unknown) => {
+    await this.#evidence.run({ onlyIfNoted }).catch((error: unknown) => {
       if (this.#queues.problems.size === 0) throw error
     })
   }

@@ -65,6 +65,7 @@ const NOTHING: Erased = {
 export class ErasureOrder {
   readonly id: string
   readonly request: ErasureRequest
+  readonly hasFailedBefore: boolean
   #recordId: string | undefined
   #untilMs: number
   #stage: OrderStage = { is: 'running' }
@@ -90,6 +91,7 @@ export class ErasureOrder {
     const { target } = stored.request
     this.id = id
     this.request = stored.request
+    this.hasFailedBefore = stored.stage?.is === 'waiting'
     this.#outside = stored.outside ?? []
     this.#untilMs = stored.untilMs ?? Number.MAX_SAFE_INTEGER
     this.#clock = clock

@@ -21,7 +21,6 @@ import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { ErasureHost } from './erasure-host.ts'
 import { ERASURE_REASON, failedLetters } from './failures.ts'
 import { type Candidate, inspectJob } from './inspect-job.ts'
-import { sampleTagNames } from './misspelt-tags.ts'
 
 const UNSCHEDULE_TRIES = 10
 const FOUND_AT_ONCE = 1_000
@@ -138,10 +137,6 @@ export class ErasureSteps {
     const { deadLetters, messages } = await queue.erasure.eraseMessages(selection)
     if (messages + deadLetters + (await this.unschedule(queue, selection)) > 0) return true
     return (await this.find(queue, { tags })).ids.length > 0
-  }
-
-  tagNames(queue: Queue, _input: object) {
-    return sampleTagNames(queue)
   }
 
   /** See `ErasureStore.fence`. */

@@ -1,7 +1,7 @@
 /** Runs the erasures of a process, records them, and continues those that were left unfinished. */
 import { type Cancel, describeThrown, type Env } from '../../../core/base/index.ts'
-import { type AuditRecord, errorLine, InvalidOptionError } from '../../../core/wire/index.ts'
-import { type Erased, ErasureIncompleteError, type Tags, tagsText } from '../../wire/index.ts'
+import { type AuditRecord, errorLine } from '../../../core/wire/index.ts'
+import { type Erased, ErasureIncompleteError } from '../../wire/index.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
@@ -19,7 +19,6 @@ import {
 } from './erasure-order.ts'
 import { ErasureSteps } from './erasure-steps.ts'
 import { ForeignWork } from './foreign-work.ts'
-import { correctedTags } from './misspelt-tags.ts'
 
 /** A running order is saved this often. After three times as long, any process may continue it. */
 const RENEWAL_MS = 5_000
@@ -82,8 +81,7 @@ export class Erasures {
   }
 
   /**
-   * Rejects with `ErasureIncompleteError`, with `InvalidOptionError` if a tag is misspelt, or with
-   * `StorageError` if the order cannot be stored.
+   * Rejects with `ErasureIncompleteError`, or with `StorageError` if the order cannot be stored.
    * @param options.isRecorded Set if the caller writes the outcome to the audit log, under this id.
    */
   async erase(id: string, request: ErasureRequest, { isRecorded = false } = {}): Promise<Erased> {
@@ -95,15 +93,6 @@ export class Erasures {
       throw new ErasureIncompleteError(
         `${targetText(request.target)} cannot be counted: ${problem}`,
       )
-    const isEmpty = problem === undefined && order.total === 0
-    const meant =
-      isEmpty && 'tags' in request.target && (await this.#meantTags(request.target.tags))
-    if (meant) {
-      await order.remove()
-      throw new InvalidOptionError(
-        `erase has not found ${targetText(request.target)}, but there is work with the tags ${tagsText(meant)}; correct the name of the tag`,
-      )
-    }
     if (request.isDryRun) return order.erased
     if (problem === undefined) {
       this.#warnIfUnmatched(order)
@@ -119,22 +108,6 @@ export class Erasures {
       : this.#record(order, { id: random.ulid(), outcome: 'refused', text })
     await recording.catch(() => {})
     throw new ErasureIncompleteError(text)
-  }
-
-  /** Returns the tags that some work has, if they differ from these only in their spelling. */
-  async #meantTags(given: Tags): Promise<Tags | undefined> {
-    const { access, env } = this.#deps
-    const queues = new ClusterQueues(env, access, this.steps, new AbortController().signal)
-    await queues.refresh()
-    const used = new Set<string>()
-    for (const queue of queues.all) {
-      for (const name of (await queues.ask(queue, 'tagNames', {})) ?? []) used.add(name)
-      if (Object.keys(given).every((name) => used.has(name))) return undefined
-    }
-    const tags = correctedTags(given, used)
-    if (tags === undefined) return undefined
-    for (const queue of queues.all) if (await queues.ask(queue, 'holds', { tags })) return tags
-    return undefined
   }
 
   /** A customer without work is normal, so only the first use of some tag names can warn. */

@@ -13,6 +13,7 @@ import {
   ErasedErrors,
   type ErasedWork,
   type ErrorErasure,
+  type ErrorSurvey,
   ErrorSurveyor,
 } from '../../../core/telemetry/index.ts'
 import { type JobReference, referenceText, type Tags, tagsText } from '../../wire/index.ts'
@@ -66,10 +67,14 @@ export class EvidenceErasure {
     await this.#host.keys().put(NOTED, this.#prefix + ownerDigest(text), text, null)
   }
 
-  /** Rejects with the reason if some evidence is left. */
-  async run(): Promise<void> {
+  /**
+   * Rejects with the reason if some evidence is left.
+   * @param options.onlyIfNoted Spares the search of all evidence if no errors are noted.
+   */
+  async run({ onlyIfNoted }: { readonly onlyIfNoted: boolean }): Promise<void> {
     const [host, target] = [this.#host, this.#target]
     const notes = await this.#notes()
+    if (onlyIfNoted && notes.size === 0) return
     const own = 'tags' in target ? [] : [jobText(target.queue_name, target.job_id)]
     const jobs = [...new Set([...own, ...[...notes.values()].flatMap((one) => one.jobs)])]
     const hasErased = await host.eraseEvidence({
@@ -103,8 +108,8 @@ export class EvidenceErasure {
 export interface EvidencePlaces {
   /** The stored evidence, except that which a node erases together with its memory. */
   readonly pairs: Parameters<typeof eraseStored>[0] | undefined
-  /** Leaves out the nodes that do not answer. */
-  surveyNodes(work: ErasedWork): Promise<readonly ErrorSurveyor['survey'][]>
+  /** For a node that does not answer, it has the reason in place of a survey. */
+  surveyNodes(work: ErasedWork): Promise<readonly (ErrorSurvey | string)[]>
   /** Resolves with the reasons why nodes still have the errors. */
   eraseAtNodes(erasure: ErrorErasure): Promise<readonly string[]>
 }
@@ -120,12 +125,15 @@ export async function eraseEvidence(
   const { messages: _, ...work } = request
   const stored = new ErrorSurveyor(work)
   if (pairs !== undefined) await surveyStored(pairs, stored)
-  const surveys = [{ ...request, others: [] }, stored.survey, ...(await surveyNodes(work))]
+  const answers = [{ ...request, others: [] }, stored.survey, ...(await surveyNodes(work))]
+  const surveys: ErrorSurvey[] = answers.filter((one) => typeof one !== 'string')
   const all = (name: 'jobs' | 'messages' | 'others') => [
     ...new Set(surveys.flatMap((survey) => survey[name])),
   ]
   const [jobs, messages, others] = [all('jobs'), all('messages'), all('others')]
-  const problems = new Set<string>()
+  const problems = new Set(answers.filter((one) => typeof one === 'string'))
+  if (surveys.some(({ isCut }) => isCut))
+    problems.add('its evidence has more errors than one attempt can erase')
   for (let at = 0; at < messages.length; at += MESSAGES_AT_ONCE) {
     const erasure = { ...work, jobs, others, messages: messages.slice(at, at + MESSAGES_AT_ONCE) }
     for (const problem of await eraseAtNodes(erasure)) problems.add(problem)

@@ -45,9 +45,20 @@ export async function requestEvidenceErasure(
 export function followEvidenceRequests(
   { log }: Env,
   storage: PostgresQueueStorage,
+  nodeId: string,
   erase: (request: EvidenceRequest) => Promise<unknown>,
 ): Cancel {
   const keys = storage.shared.clusterKeys
+  // Unless it is a replica or has announced itself, other processes do not wait for this node.
+  let mustAnnounce = storage.cluster === undefined
+  function announce(): void {
+    if (!mustAnnounce) return
+    mustAnnounce = false
+    storage.shared.evidence.announce(nodeId).catch(() => {
+      mustAnnounce = true
+    })
+  }
+  announce()
   let failure: string | undefined
   async function look(): Promise<void> {
     const before = failure
@@ -62,5 +73,8 @@ export function followEvidenceRequests(
     if (failure !== undefined && failure !== before) log.scope('queue').warn(failure)
   }
   const changes = storage.changesOfKeys(REQUESTS)
-  return storage.watches.add(LOOK_MS, changes, (isDue) => (isDue || failure) && look())
+  return storage.watches.add(LOOK_MS, changes, (isDue) => {
+    announce()
+    return (isDue || failure) && look()
+  })
 }

@@ -29,9 +29,7 @@ export function createErasures(
   function followRequests() {
     const shared = storage()
     if (!('shared' in shared)) return undefined
-    // Without this pair, other processes do not wait for this node.
-    if (shared.cluster === undefined) shared.shared.evidence.announce(host.nodeId()).catch(() => {})
-    return followEvidenceRequests(host.env, shared, evidence)
+    return followEvidenceRequests(host.env, shared, host.nodeId(), evidence)
   }
   const isShared = host.settings.persistenceConfig?.mode === 'postgres'
   return new Erasures({

@@ -13,7 +13,8 @@ import {
 import { requestEvidenceErasure } from '../erasure/evidence-requests.ts'
 import { queueStorageOf } from '../front/queue-storage.ts'
 
-const SURVEY_MS = 10_000
+/** A node may first have to load its monitoring, and reads the history of 30 days. */
+const SURVEY_MS = 60_000
 /** A node rewrites its whole file before it answers. */
 const ERASURE_MS = 600_000
 
@@ -45,14 +46,26 @@ async function placesOf(host: SystemHost, fabric: FabricHost | undefined): Promi
     ({ cluster_id, node_id }) => cluster_id === settings.clusterId && node_id !== host.nodeId(),
   )
 
-  /** Resolves with undefined if the node does not answer, or does not know the question. */
+  /**
+   * Resolves with undefined if the node does not answer, and with null if it has no such answer.
+   */
   async function ask<T>(entry: FunctionEntry, name: string, question: object, limitMs: number) {
     if (fabric === undefined || fabric.nodeProblem(entry.node_id) !== undefined) return undefined
     const call = ownCall(env, ownCaller(settings.clusterId), REPORT_FUNCTION, limitMs)
     const args = [name, JSON.stringify(question)]
     const given = await fabric.callNode(entry, { args }, call).catch(() => undefined)
     const answer = given instanceof RawJson ? given.parse() : given
-    return typeof answer === 'string' ? ((JSON.parse(answer) as T | null) ?? undefined) : undefined
+    return typeof answer === 'string' ? (JSON.parse(answer) as T | null) : undefined
+  }
+
+  /** A replica that has ended has left its evidence in the database. */
+  const hasEnded = (node: string) =>
+    database !== undefined && fabric?.nodeProblem(node) !== undefined
+
+  function problemOf(node: string, given?: string | null): string {
+    const why =
+      given ?? fabric?.nodeProblem(node)?.text ?? 'it has not answered, or needs an upgrade'
+    return `node ${node} may still have its errors as evidence (${why})`
   }
 
   // A node without monitoring may still have the evidence of its earlier runs.
@@ -62,27 +75,26 @@ async function placesOf(host: SystemHost, fabric: FabricHost | undefined): Promi
       (await database?.pairs()) ??
       (ownPairs && localEvidencePairs(ownPairs, () => env.clock.wall() * 1000)),
     async surveyNodes(erased) {
-      const asked = others.map((one) => ask<ErrorSurvey>(one, 'surveyErrors', erased, SURVEY_MS))
-      return (await Promise.all([own?.survey(erased), ...asked])).filter((one) => one !== undefined)
+      const asked = others.map(async (entry) => {
+        const survey = await ask<ErrorSurvey>(entry, 'surveyErrors', erased, SURVEY_MS)
+        return survey !== undefined || hasEnded(entry.node_id) ? survey : problemOf(entry.node_id)
+      })
+      return (await Promise.all([own?.survey(erased), ...asked])).flatMap((one) => one ?? [])
     },
     async eraseAtNodes(erasure) {
       await own?.erase(erasure)
-      const answers = new Map<string, string | undefined>()
+      const answers = new Map<string, string | null | undefined>()
       const holders = await database?.holders()
       for (const node of holders ?? []) if (node !== host.nodeId()) answers.set(node, undefined)
       await Promise.all(
         others.map(async (entry) => {
           const answer = await ask<string>(entry, 'eraseErrors', erasure, ERASURE_MS)
-          // A replica that has ended has left its evidence in the database.
-          const hasEnded = holders !== undefined && fabric?.nodeProblem(entry.node_id) !== undefined
-          if (!hasEnded) answers.set(entry.node_id, answer)
+          if (!hasEnded(entry.node_id)) answers.set(entry.node_id, answer)
         }),
       )
-      return [...answers].flatMap(([node, answer]) => {
-        const why =
-          answer ?? fabric?.nodeProblem(node)?.text ?? 'it has not answered, or needs an upgrade'
-        return why === '' ? [] : `node ${node} may still have its errors as evidence (${why})`
-      })
+      return [...answers].flatMap(([node, answer]) =>
+        answer === '' ? [] : problemOf(node, answer),
+      )
     },
   }
 }

@@ -1,6 +1,7 @@
 /** Applies a contract to the arguments and results of the application's functions. */
 import { isThenable } from '../../../core/base/index.ts'
 import type { ContractChecks } from '../../../core/client/contract/checks.ts'
+import { leavingPart, reportingParts } from '../../../core/client/contract/parts.ts'
 import type { ValueForm } from '../../../core/client/contract/value-forms.ts'
 import type { ValueWarnings } from '../../../core/client/value-warnings.ts'
 import {
@@ -21,12 +22,13 @@ export function withOutgoingResults(
 ): RegisteredFunction {
   const results = checks?.resultsOf(fn.name)
   if (results === undefined) return fn
+  const stripPart = (part: unknown) => leavingPart(results, part)
   return {
     ...fn,
     invoke(args, call) {
       if (call instanceof RunningCall && call.reporter !== undefined)
-        Object.assign(call, { report: results.reporting(call.report.bind(call)) })
-      const checked: EncodingCall = Object.assign(call, { stripPart: results.stripPart })
+        Object.assign(call, { report: reportingParts(results, call.report.bind(call)) })
+      const checked: EncodingCall = Object.assign(call, { stripPart })
       const result = fn.invoke(args, checked)
       if (!isThenable(result)) return results.strip(result)
       return result.then((value) => (checked.hasOnlyParts ? value : results.strip(value)))

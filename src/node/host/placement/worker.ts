@@ -89,10 +89,18 @@ function stackOf(error: unknown): string | undefined {
 function rpcObjectOf(error: unknown): RpcErrorObject | undefined {
   if (typeof error !== 'object' || error === null) return undefined
   try {
-    const { rpcCode, code, message, details, explanation } = error as Record<string, unknown>
+    const { rpcCode, code, message, details, explanation, isPlain } = error as Record<
+      string,
+      unknown
+    >
     const number = error instanceof Error ? rpcCode : (rpcCode ?? code)
     if (!Number.isInteger(number) || typeof message !== 'string') return undefined
-    const object = { code: number as number, message, details: copyable(details ?? null) }
+    const object = {
+      code: number as number,
+      message,
+      details: copyable(details ?? null),
+      ...((isPlain === true || !(error instanceof Error)) && { isPlain: true as const }),
+    }
     return explanation === undefined ? object : { ...object, explanation: copyable(explanation) }
   } catch {
     // A value whose properties cannot be read is not treated as an RPC error.

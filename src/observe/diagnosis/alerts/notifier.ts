@@ -154,11 +154,11 @@ export class Notifier {
     )
   }
 
-  /** Returns the channels that are notified of an alert immediately. */
   eraseErrors(erased: ErasedErrors): void {
     erased.eraseIn([this.#active, this.#earlier])
   }
 
+  /** Returns the channels that are notified of an alert immediately. */
   #targetsOf(alert: Alert): readonly string[] {
     const { channels, policy } = this.#route(alert)
     return policy === null
