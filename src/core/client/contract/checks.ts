@@ -38,16 +38,17 @@ type Handler<M> = (message: M) => unknown
 interface Retrying<M> {
   readonly backoff?: ((attempt: number, error: unknown, message: M) => unknown) | undefined
 }
-/**
- * Checks a function's results, removes the fields that their schema strips, and encodes rich
- * values. It returns a promise only if the schema is asynchronous, and fails with
- * `ResultSchemaError`.
- */
+
+/** What the contract says about the results of a function. */
 export interface FunctionResults {
   readonly fun: string
   readonly returns: StandardSchema | undefined
   readonly yields: StandardSchema | undefined
   readonly form: ValueForm
+  /**
+   * Checks a result, removes the fields that its schema strips, and encodes rich values. It returns
+   * a promise only if the schema is asynchronous, and fails with `ResultSchemaError`.
+   */
   strip(result: unknown): unknown
 }
 
@@ -248,7 +249,13 @@ export class ContractChecks {
     if (!schemas.returns && !schemas.yields && !this.#isRichFunction(fun)) return undefined
     const what = `the result of '${fun}'`
     const { returns, yields } = schemas
-    return { fun, returns, yields, form: this.#form, strip: (result) => this.leaving(returns, result, what) }
+    return {
+      fun,
+      returns,
+      yields,
+      form: this.#form,
+      strip: (result) => this.leaving(returns, result, what),
+    }
   }
 
   /**

@@ -5,10 +5,9 @@ import type { QueuedMessage } from '../../../jobs/client/queued-message.ts'
 import type { StandardSchema } from '../../base/index.ts'
 import { InOrder } from '../../base/index.ts'
 import type { Message } from '../topics/subscription.ts'
-import { reportingParts } from './parts.ts'
 import { checkInOrder } from './check-in-order.ts'
 import { defineContract } from './contract.ts'
-import { checkedPart } from './results.ts'
+import { leavingPart, reportingParts } from './parts.ts'
 import { strip } from './strip.ts'
 import { PLAIN_JSON } from './value-forms.ts'
 
@@ -182,7 +181,8 @@ describe('stripping', () => {
 
   it('treats a partial result as a whole result or as an item of one', async () => {
     for (const returns of [item, slowItem, z.array(item), slow(z.array(item))]) {
-      const check = async (part: unknown) => checkedPart({ returns }, part, PLAIN_JSON, 'f')
+      const results = { fun: 'f', returns, yields: undefined, form: PLAIN_JSON }
+      const check = async (part: unknown) => leavingPart(results, part)
       expect([await check(EXTRA), await check('text')]).toEqual([{ id: 1 }, 'text'])
       for (const part of [{ percent: 5 }, [[EXTRA]]])
         await expect(check(part)).rejects.toMatchObject({ code: 'result_mismatch' })

@@ -1,4 +1,4 @@
-/** Checks the partial results of a function before they leave. Only nodes load this file. */
+/** Checks the partial results of a function before they leave. Pages do not bundle this file. */
 import { InOrder, type SchemaVerdict, type StandardSchema } from '../../base/index.ts'
 import { copyValue } from '../../wire/browser.ts'
 import { checkInOrder } from './check-in-order.ts'
@@ -17,7 +17,10 @@ const NO_ITEM = Symbol()
  * passes.
  * @throws {ResultSchemaError} If the part does not fit.
  */
-export function leavingPart({ form, fun, returns, yields }: FunctionResults, part: unknown): unknown {
+export function leavingPart(
+  { form, fun, returns, yields }: Omit<FunctionResults, 'strip'>,
+  part: unknown,
+): unknown {
   let checked = part
   if (yields !== undefined) checked = checkedResult(yields, part, form, `a part of '${fun}'`)
   else if (returns !== undefined && typeof part === 'object' && part !== null)
@@ -34,7 +37,12 @@ export function reportingParts(results: FunctionResults, report: Report): Report
   }
 }
 
-function asResultOrItem(schema: StandardSchema, part: unknown, form: ValueForm, fun: string): unknown {
+function asResultOrItem(
+  schema: StandardSchema,
+  part: unknown,
+  form: ValueForm,
+  fun: string,
+): unknown {
   const json = form.asReceived(part)
   const validate = (input: unknown) => schema['~standard'].validate(input)
   const stripped = (given: unknown, known?: Parameters<typeof strip>[3]) =>

@@ -38,19 +38,9 @@ export function failureObject(error: unknown, withStack: boolean): RpcErrorObjec
         return { code: USER_FACING_CODE, message: error.message, details: { isUserFacing: true } }
       stack = withStack ? error.stack : undefined
     } else if (typeof error === 'object' && error) {
-      const { code, details, explanation, message } =
-        error instanceof RpcError ? error.toObject() : (error as Partial<RpcErrorObject>)
-      if (Number.isInteger(code) && typeof message === 'string') {
-        const answer = {
-          code: code as number,
-          message,
-          details: serializable(details ?? null),
-          ...((!(error instanceof RpcError) || error.isPlain) && { isPlain: true as const }),
-        }
-        return explanation === undefined
-          ? answer
-          : { ...answer, explanation: serializable(explanation) }
-      }
+      const chosen = chosenObject(error instanceof RpcError ? error.toObject() : error)
+      if (chosen)
+        return error instanceof RpcError && !error.isPlain ? chosen : { ...chosen, isPlain: true }
     }
   } catch {
     // A getter threw, so the thrown value cannot be inspected.
@@ -61,6 +51,13 @@ export function failureObject(error: unknown, withStack: boolean): RpcErrorObjec
     details: typeof stack === 'string' ? `${stack}\n${line}` : line,
     ...explanationOf(error),
   }
+}
+
+function chosenObject(given: Partial<RpcErrorObject>): RpcErrorObject | undefined {
+  const { code, details, explanation, message } = given
+  if (!Number.isInteger(code) || typeof message !== 'string') return undefined
+  const answer = { code: code as number, message, details: serializable(details ?? null) }
+  return explanation === undefined ? answer : { ...answer, explanation: serializable(explanation) }
 }
 
 /**
