@@ -14,7 +14,6 @@ const FENCED: ReadonlySet<string> = new Set([
   'change',
   'revive',
   'removeSentBefore',
-  'pruneJobs',
 ])
 
 export class ChangeFence {

@@ -186,6 +186,10 @@ export interface PruningLimits {
   readonly holdsEndedUntilMs: number
   /** If true, failed and expired jobs are set aside, and the caller applies their limits. */
   readonly sparesFailures?: boolean
+  /** The jobs that have changes which the table may not have yet. They stay as they are. */
+  readonly skippedIds?: readonly string[]
+  /** Allows the table not to visit the jobs that it has set aside, because there are many. */
+  readonly skipsSetAside?: boolean
 }
 
 /** The limits on the failed runs of a queue. See jobs/server/front/jobs/failure-limits.ts. */

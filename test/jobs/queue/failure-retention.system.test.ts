@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { RawJson } from '../../../src/core/wire/index.ts'
 import type { PostgresQueue } from '../../../src/jobs/server/engines/postgres/postgres-queue.ts'
 import { letterNotes } from '../../../src/jobs/server/front/message-operations.ts'
+import { PostgresJobTables } from '../../../src/jobs/storage/postgres/jobs.ts'
 import type { QueueConfig } from '../../../src/jobs/wire/index.ts'
 import { createNode } from '../../../src/node/app/index.ts'
 import { openPostgresStorage } from '../../../src/node/storage/index.ts'
@@ -53,6 +54,25 @@ describe.runIf(isPostgresNeeded)('a failed run in PostgreSQL', () => {
     expect(await database.sql('SELECT FROM mpreg.job WHERE queue = $1', [number])).toHaveLength(
       22_002,
     )
+  })
+
+  it('does not keep results from being pruned if they are too many to count', async () => {
+    const r = await open({})
+    const { number } = r.queue as PostgresQueue
+    await end(r, 'completed', 'b')
+    await database.sql(COPY, [number])
+    const { count } = PostgresJobTables.prototype
+    using _count = vi.spyOn(PostgresJobTables.prototype, 'count').mockImplementation(function (
+      this: PostgresJobTables,
+      queue,
+      keptMax,
+    ) {
+      return keptMax ? count.call(this, queue, keptMax) : Promise.reject(new Error('too slow'))
+    })
+    await database.sql(AGE, [number, '25 hours'])
+    const left = () => database.sql('SELECT FROM mpreg.job WHERE queue = $1 LIMIT 1', [number])
+    await expect.poll(left, PATIENT).toEqual([])
+    expect(r.logged()).toContain('ended jobs could not be counted')
   })
 
   it('keeps its dead letter, however many messages fail', async () => {

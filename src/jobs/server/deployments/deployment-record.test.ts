@@ -58,6 +58,16 @@ describe('the record of deployments', () => {
     )
   })
 
+  it('does not forget an application without a scheduler while it works', () => {
+    const blog = { ...deployment(2), application: 'blog' }
+    let record = readRecord(undefined)
+    for (let beganMs = 0; beganMs < 2 * SILENCE_MS; beganMs += 600_000) {
+      record = recordAfter(record, blog, { beganMs, isScheduled: false })
+      record = recordAfter(record, deployment(1), { beganMs, isScheduled: true })
+      expect(record.live).toHaveLength(2)
+    }
+  })
+
   it('leaves the triggers of a stored entry with hasLeases to its leases', () => {
     const stored = { ...deployment(1), seenMs: 0, scheduledMs: 0, hasLeases: true }
     const record = readRecord(JSON.stringify({ live: [stored], replaced: [] }))

@@ -24,6 +24,8 @@ export interface LiveDeployment extends Deployment {
   readonly isStaged?: true | undefined
   /** The time of a call of the scheduler within its last hour of such calls. */
   readonly scheduledMs?: number | undefined
+  /** The time of a call within its last hour of calls, while no scheduler has called it. */
+  readonly calledMs?: number | undefined
   /** A stored entry has this if its worker holds ordinary leases, which decide on its triggers. */
   readonly hasLeases?: true | undefined
 }
@@ -73,7 +75,8 @@ export function recordAfter(
   const seen: LiveDeployment = { ...caller, seenMs: call.beganMs }
   if (!call.isSetUp && live.some(({ isStaged, key }) => isStaged && key === caller.key))
     return { live: live.map((one) => (one.key === caller.key ? seen : one)), replaced }
-  if (isLive(record, caller) || replaced.includes(caller.key)) return record
+  if (isLive(record, caller)) return call.isSetUp ? record : withCall(record, caller, call.beganMs)
+  if (replaced.includes(caller.key)) return record
   if (rivals.some((one) => outnumbers(one, caller))) return withReplaced(record, [caller])
   const excess = rivals.filter(({ scheduledMs }) => scheduledMs === undefined).slice(0, 1 - NEW_MAX)
   const own: LiveDeployment = call.isSetUp ? { ...seen, isStaged: true } : seen
@@ -119,6 +122,17 @@ export function triggersIn(record: DeploymentRecord): string | undefined {
   return ranked.length === 0 ? undefined : mergedTriggers(ranked.map(({ triggers }) => triggers))
 }
 
+function withCall(record: DeploymentRecord, { key }: Deployment, atMs: number): DeploymentRecord {
+  const isDue = (one: LiveDeployment): boolean =>
+    one.key === key && one.scheduledMs === undefined && atMs - lastCallMs(one) >= RENEWAL_MS
+  const live = record.live.map((one) => (isDue(one) ? { ...one, calledMs: atMs } : one))
+  return { ...record, live }
+}
+
+function lastCallMs({ calledMs, scheduledMs, seenMs }: LiveDeployment): number {
+  return scheduledMs ?? calledMs ?? seenMs
+}
+
 function withCurrent(record: DeploymentRecord, caller: Deployment, atMs: number): DeploymentRecord {
   const known = record.live.find(({ key }) => key === caller.key)
   const isFresh = atMs - (known?.scheduledMs ?? Number.NEGATIVE_INFINITY) < RENEWAL_MS
@@ -144,9 +158,7 @@ function withCurrent(record: DeploymentRecord, caller: Deployment, atMs: number)
  * so each is new again at its next call.
  */
 function isSilent(live: readonly LiveDeployment[], of: Deployment, nowMs: number): boolean {
-  return live.every(
-    (one) => !areRivals(one, of) || nowMs - (one.scheduledMs ?? one.seenMs) > SILENCE_MS,
-  )
+  return live.every((one) => !areRivals(one, of) || nowMs - lastCallMs(one) > SILENCE_MS)
 }
 
 function withReplaced(record: DeploymentRecord, ended: readonly Deployment[]): DeploymentRecord {

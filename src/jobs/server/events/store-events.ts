@@ -38,18 +38,20 @@ export async function storeEvents(
     known.has(one.jobs[0]?.id) ? [] : one.jobs.filter(({ id }) => !known.has(id)),
   )
   if (jobs.length > 1) await checkAll(queue, fresh.flat())
-  // A send that has to wait is stored later. The first job comes last, so that a repeat completes
-  // an event whose node has ended in between.
-  const send = () =>
-    fresh.map((own) => Promise.all(own.toReversed().map((job) => queue.enqueue(job))))
-  const sent = await Promise.all(jobs.length > 1 ? queue.together(send) : send())
-  const refused = sent.flat().find(({ success }) => !success)
+  // The queue may have filled up since the check. The first job comes last, so that a repeat
+  // completes an event that was refused halfway.
+  const ordered = fresh.flatMap((own) => own.toReversed())
+  const sent = await (jobs.length > 1
+    ? queue.enqueueTogether(ordered)
+    : Promise.all(ordered.map((job) => queue.enqueue(job))))
+  const refused = sent.find(({ success }) => !success)
   if (refused !== undefined)
     throw new EventRefusedError({
       code: refused.error_code ?? 'storage_failed',
       text: `${refused.error_message}`,
     })
-  return sent.map((results) => results.slice(-1).some((one) => !isRepeat(one)))
+  const lastOf = ({ length }: readonly EventJob[]) => sent.splice(0, length).slice(-1)
+  return fresh.map((own) => lastOf(own).some((one) => !isRepeat(one)))
 }
 
 /** Returns the argument of `mpreg.send_prepared`, which is a list of rows for each event. */

@@ -39,9 +39,14 @@ import { slotClaimOf } from './slot-claim.ts'
 
 type Answer = MaybePromise<QueueSendResult>
 
-interface WaitingSend {
-  readonly send: Send
-  readonly answer: (answer: Answer) => void
+/** Runs a function, and stores the messages that it adds in one transaction. */
+type Together = <T>(start: () => T) => T
+
+/** One send, or several that are decided at the same moment. */
+interface WaitingSends {
+  readonly sends: readonly Send[]
+  readonly together?: Together
+  readonly answer: (answers: Answer[]) => void
 }
 
 /**
@@ -56,7 +61,7 @@ export class Admission {
   readonly #state: QueueState
   readonly #intake: Intake
   /** The sends that could not be decided at once, oldest first. */
-  readonly #waitingSends: WaitingSend[] = []
+  readonly #waitingSends: WaitingSends[] = []
   readonly #order = new OrderedLines()
 
   constructor(state: QueueState, intake: Intake) {
@@ -106,6 +111,30 @@ export class Admission {
     )
   }
 
+  /**
+   * Sends messages in one transaction. If one has to wait, all do. If one is refused, so are those
+   * after it.
+   */
+  async sendTogether(sends: readonly Send[], together: Together): Promise<QueueSendResult[]> {
+    const { cipher } = this.#state
+    const all = sends.map((one) =>
+      cipher.isInUse || isEncrypted(one) ? this.#encrypted(one) : one,
+    )
+    const mustWait = all.some(isThenable)
+    const lines =
+      this.#order.isEmpty && !mustWait ? [] : sends.flatMap((one) => linesOf(cipher, one))
+    const encrypted = mustWait ? Promise.all(all) : (all as (Send | EncryptionError)[])
+    const answers = await this.#order.pass(lines, encrypted, (given): MaybePromise<Answer[]> => {
+      const error = given.find((one) => one instanceof EncryptionError)
+      if (error !== undefined) return sends.map((send) => this.#refuseWithoutKey(send, error))
+      const ready = given as Send[]
+      return ready.some((send) => this.#mustWait(send))
+        ? new Promise((answer) => this.#wait({ sends: ready, together, answer }))
+        : this.#decideAll({ sends: ready, together }, [])
+    })
+    return Promise.all(answers)
+  }
+
   #encrypted(send: Send): MaybePromise<Send | EncryptionError> {
     return this.#state.cipher.withKeys(() => encryptSend(this.#state, send))
   }
@@ -119,15 +148,10 @@ export class Admission {
   }
 
   #send(send: Send): Answer {
-    if (
-      this.#waitingSends.length === 0 &&
-      !this.#needsLookUp(send) &&
-      !this.#dependsOnArrivals(send, NOTHING_FOUND)
+    if (!this.#mustWait(send)) return this.#decide(send, NOTHING_FOUND)
+    return new Promise((resolve) =>
+      this.#wait({ sends: [send], answer: ([answer]) => resolve(answer as Answer) }),
     )
-      return this.#decide(send, NOTHING_FOUND)
-    return new Promise((answer) => {
-      if (this.#waitingSends.push({ send, answer }) === 1) void this.#decideWaitingSends()
-    })
   }
 
   /** Returns why a send would be refused for its content or for lack of room. It stores nothing. */
@@ -156,6 +180,17 @@ export class Admission {
     if (allFit) return this.#intake.addAll(sends.map((send) => this.#admitted(send, undefined)))
     const answers = sends.map((send) => this.send(send))
     return answers.some(isThenable) ? Promise.all(answers) : (answers as QueueSendResult[])
+  }
+
+  #decideAll({ sends, together }: Omit<WaitingSends, 'answer'>, found: LookedUp[]): Answer[] {
+    let refused: QueueSendResult | undefined
+    const decide = () =>
+      sends.map((send, at) => {
+        const answer = refused ?? this.#decide(send, found[at] ?? NOTHING_FOUND)
+        if ('success' in answer && !answer.success) refused = answer
+        return answer
+      })
+    return together ? together(decide) : decide()
   }
 
   #decide(send: Send, found: LookedUp): Answer {
@@ -266,6 +301,18 @@ export class Admission {
 
   // --- waiting sends ---
 
+  #mustWait(send: Send): boolean {
+    return (
+      this.#waitingSends.length > 0 ||
+      this.#needsLookUp(send) ||
+      this.#dependsOnArrivals(send, NOTHING_FOUND)
+    )
+  }
+
+  #wait(waiting: WaitingSends): void {
+    if (this.#waitingSends.push(waiting) === 1) void this.#decideWaitingSends()
+  }
+
   /** Whether the result of a send depends on data that only the storage has. */
   #needsLookUp(send: Send): boolean {
     const { config, isClosed } = this.#state
@@ -319,17 +366,20 @@ export class Admission {
       const round = this.#waitingSends.slice(0, LOOKED_UP_AT_ONCE)
       let decided = 0
       try {
-        const sends = round.map(({ send }) => send)
-        const found = this.#state.isClosed ? [] : await this.#intake.lookUp(sends)
-        for (const { answer, send } of round) {
-          const facts = found[decided] ?? NOTHING_FOUND
-          if (decided > 0 && mayWait && this.#dependsOnArrivals(send, facts)) break
-          answer(this.#decide(send, facts))
+        const all = round.flatMap(({ sends }) => sends)
+        const found = this.#state.isClosed ? [] : [...(await this.#intake.lookUp(all))]
+        for (const waiting of round) {
+          const facts = found.splice(0, waiting.sends.length)
+          const depends = (send: Send, at: number) =>
+            this.#dependsOnArrivals(send, facts[at] ?? NOTHING_FOUND)
+          if (decided > 0 && mayWait && waiting.sends.some(depends)) break
+          waiting.answer(this.#decideAll(waiting, facts))
           decided++
         }
       } catch (error) {
         const refusal = queueRefusal('storage_failed', errorLine(error))
-        for (const { answer, send } of round.slice(decided)) answer(this.#refuse(send, refusal))
+        for (const { answer, sends } of round.slice(decided))
+          answer(sends.map((send) => this.#refuse(send, refusal)))
         decided = round.length
       }
       this.#waitingSends.splice(0, decided)

@@ -94,6 +94,11 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
     return this.#admission.send(this.#admission.prepare(message))
   }
 
+  enqueueTogether(messages: readonly OutgoingMessage[]): Promise<QueueSendResult[]> {
+    const sends = messages.map((message) => this.#admission.prepare(message))
+    return this.#admission.sendTogether(sends, (start) => this.together(start))
+  }
+
   together<T>(start: () => T): T {
     return this.#engine.together ? this.#engine.together(start) : start()
   }

@@ -62,6 +62,22 @@ function start(data = createMemoryData(), writesLeft = Number.POSITIVE_INFINITY,
 }
 
 describe('jobs of a durable queue', () => {
+  it('are stored together or not at all, also if they have to wait for admission', async () => {
+    for (const writes of [3, 4, 5]) {
+      const { data, queue } = start(undefined, writes, { max_size: 2 })
+      const job = (id: string) => ({ topic: 'q', payload: ONE, options: jobOptions({}), id })
+      const storage = openMemoryStorage(data)
+      // The third send waits for the fate of the first two, and the group waits behind it.
+      const earlier = ['x', 'y', 'z'].map((id) => queue.enqueue(job(id)))
+      const group = queue.enqueueTogether([job('a'), job('b')])
+      queue.reconfigure({ ...queue.config, max_size: 9 })
+      const [answers] = await Promise.all([group, ...earlier])
+      const stored = storage.now.jobs.readJobs('q', ['a', 'b'])
+      const confirmed = answers.filter(({ success }) => success)
+      expect([stored.length, confirmed.length]).toEqual(writes < 5 ? [0, 0] : [2, 2])
+    }
+  })
+
   it('all complete, and none again that was answered, at whichever write the node is killed', async () => {
     let writes = 0
     for (let isKilled = true; isKilled; writes++) {

@@ -6,7 +6,11 @@
 import { type Cancel, DutyCycle, type LogScope } from '../../../core/base/index.ts'
 import { logOncePer } from '../../../core/telemetry/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
-import type { PostgresQueueState, PostgresQueueStorage } from '../../storage/index.ts'
+import type {
+  PostgresJobCounts,
+  PostgresQueueState,
+  PostgresQueueStorage,
+} from '../../storage/index.ts'
 import type {
   QueueConfig,
   QueueMessageGuarantee,
@@ -58,6 +62,9 @@ const COUNT_MESSAGES_SHARE = 0.1
 const COUNT_MESSAGES_PAUSE_MS_MAX = 5_000
 /** The maximum fraction of time for which a node may keep the database busy counting jobs. */
 const COUNT_JOBS_SHARE = 0.01
+/** After a failure to count all ended jobs, a node counts this many of each queue for a while. */
+const FEW_JOBS = 10_000
+const FEW_JOBS_FOR_MS = 600_000
 const LOG_INTERVAL_MS = 10_000
 
 export class PostgresCatalog implements QueueCatalog {
@@ -95,6 +102,7 @@ export class PostgresCatalog implements QueueCatalog {
   #countTookMs = 0
   #found: readonly PostgresQueueState[] = []
   readonly #jobCounts: DutyCycle
+  #countsFewJobsUntilMs = Number.NEGATIVE_INFINITY
   readonly #surveys: DutyCycle
   readonly #retention: SharedRetention
 
@@ -387,17 +395,43 @@ export class PostgresCatalog implements QueueCatalog {
   async #reviewJobs(): Promise<void> {
     if (!this.#jobCounts.isDue) return
     try {
-      const found = await this.#jobCounts.run(() => this.#store.jobs.count())
+      const found = await this.#jobCounts.run(() => this.#countJobs())
       const retention = this.#retention
       const { isPassive, jobs: store } = this.#store
       if (found[0] && !isPassive) await retention.update(found[0].retention, store)
       for (const counts of found) {
         const { jobs, name = '' } = this.#numbered(counts.queue) ?? {}
-        const known = { ...counts, options: this.#appliedConfigs.get(name) }
-        await jobs?.review(isPassive ? counts : await jobs.prune(known, retention.settings))
+        // A count that may have been cut short can exceed any written limit.
+        const isCut = counts.kept === FEW_JOBS && this.#countsFewJobs
+        const kept = isCut ? Number.MAX_SAFE_INTEGER : counts.kept
+        const known = { ...counts, kept, options: this.#appliedConfigs.get(name) }
+        const left = isPassive ? counts : await jobs?.prune(known, retention.settings)
+        await jobs?.review(isCut ? counts : left)
       }
     } catch (error) {
       if (!this.open.isClosed) this.#log.debug(`jobs not reviewed: ${errorLine(error)}`)
+    }
+  }
+
+  get #countsFewJobs(): boolean {
+    return this.#deps.env.clock.monotonic() < this.#countsFewJobsUntilMs
+  }
+
+  /** Counting millions of jobs can exceed the time limit of a statement, but pruning must go on. */
+  async #countJobs(): Promise<readonly PostgresJobCounts[]> {
+    const { jobs } = this.#store
+    if (this.#countsFewJobs) return jobs.count(undefined, FEW_JOBS)
+    try {
+      return await jobs.count()
+    } catch (error) {
+      if (this.open.isClosed) throw error
+      const found = await jobs.count(undefined, FEW_JOBS)
+      if (found.every(({ kept }) => kept < FEW_JOBS)) return found
+      this.#countsFewJobsUntilMs = this.#deps.env.clock.monotonic() + FEW_JOBS_FOR_MS
+      this.#log.warn(
+        `ended jobs could not be counted, so statistics show at most ${FEW_JOBS} for each queue. Pruning goes on: ${errorLine(error)}`,
+      )
+      return found
     }
   }
 

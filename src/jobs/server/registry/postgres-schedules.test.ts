@@ -1,5 +1,6 @@
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
+import { queueRefusal } from '../../../core/wire/index.ts'
 import type { PostgresQueueState, PostgresQueueStore } from '../../storage/index.ts'
 import { TAGS_HEADER } from '../../wire/index.ts'
 import type { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
@@ -31,6 +32,29 @@ it.each([
   schedules.polled({ name: 'q', isPaused: false, nowMs, schedules: stored } as PostgresQueueState)
   await env.advance(5_000)
   expect(events).toEqual(order)
+})
+
+it('warns once about a tick that waits for a full queue, however often it is polled', async () => {
+  const env = createVirtualEnv({ seed: 1 })
+  const warn = vi.fn()
+  const enqueue = vi.fn(() => sendResult(env.clock, 'id', queueRefusal('queue_full')))
+  const schedules = new PostgresSchedules({
+    env: { ...env, log: { scope: () => ({ warn }) } as unknown as typeof env.log },
+    queues: new Map([['q', { number: 1, enqueue } as unknown as PostgresQueue]]),
+    store: () => ({ isDue: async () => true }) as unknown as PostgresQueueStore,
+  })
+  const body = JSON.stringify({
+    ...{ name: 'yearly', cron: '0 0 1 6 *', time_zone: 'UTC', topic: 'q', payload: 'null' },
+    ...{ delivery_guarantee: 'at_least_once', options: {} },
+  })
+  const stored = JSON.stringify([{ body, dueMs: env.clock.wall() * 1000 }])
+  for (let poll = 0; poll < 10; poll++) {
+    const nowMs = env.clock.wall() * 1000
+    schedules.polled({ name: 'q', isPaused: false, nowMs, schedules: stored } as PostgresQueueState)
+    await env.advance(500)
+  }
+  expect(enqueue.mock.calls.length).toBeGreaterThan(3)
+  expect(warn).toHaveBeenCalledOnce()
 })
 
 it('does not date a schedule with tags before its call, even after a slow poll', async () => {

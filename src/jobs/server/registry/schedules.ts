@@ -125,8 +125,8 @@ export class Schedules {
    * attempt has the function that ends that wait.
    */
   readonly #busy = new Map<string, Cancel | undefined>()
-  /** The ticks whose failure has been logged. */
-  readonly #failed = new WeakSet<StoredSchedule>()
+  /** The due times of the waiting ticks whose failure has been logged, by {@link keyOf}. */
+  readonly #failed = new Map<string, number>()
   #cancel: Cancel | undefined
   /**
    * The wall clock minus the monotonic clock. A decrease means that the wall clock was set back.
@@ -387,6 +387,7 @@ export class Schedules {
     const schedules = this.#queues.get(queue)
     this.#busy.delete(key)
     if (!result.success) this.#logFailure(queue, tick, nextMs, result)
+    if (endsTick(result)) this.#failed.delete(key)
     // The schedule may have been replaced meanwhile, or have been moved on by another node.
     const schedule = schedules?.get(name)
     if (schedules === undefined || !isAtTick(schedule, tick)) return
@@ -418,8 +419,9 @@ export class Schedules {
     nextMs: number | undefined,
     result: QueueSendResult,
   ): void {
-    if (this.#failed.has(tick)) return
-    this.#failed.add(tick)
+    const key = keyOf(queue, tick.name)
+    if (this.#failed.get(key) === tick.dueMs) return
+    this.#failed.set(key, tick.dueMs)
     const dueAt = new Date(tick.dueMs).toISOString()
     const line = `message not enqueued queue=${queue} schedule=${tick.name} due_at=${dueAt}`
     const reason = `reason=${result.error_message}`

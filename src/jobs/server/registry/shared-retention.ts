@@ -1,7 +1,7 @@
 /**
  * Nodes and workers all prune the ended jobs in their database, so none may prune by shorter limits
  * than the others were set to. Each of the two kinds stores the limits that its user has written.
- * Replicas have identical settings, so the node that starts last decides for all of them.
+ * Of those that have written one, the process that starts last decides for its kind.
  */
 import type { PostgresQueueStore } from '../../storage/index.ts'
 import { OUTCOME_SETTINGS, type OutcomeSettings } from '../front/jobs/job-store.ts'
@@ -51,10 +51,11 @@ export class SharedRetention {
     }
   }
 
-  /** Workers are separate programs, so one without limits has nothing to replace another's with. */
+  /** Any script can start a node or a worker, so one without a time leaves the stored one. */
   get textToStore(): string | null {
-    const text = JSON.stringify(this.#own)
-    return this.#kind === 'workers' && text === '{}' ? null : text
+    const { countMax, seconds } = this.#own
+    if ((seconds ?? countMax) === undefined) return null
+    return JSON.stringify({ seconds: seconds ?? this.#stored.get(this.#kind)?.seconds, countMax })
   }
 
   /**
@@ -69,7 +70,7 @@ export class SharedRetention {
     const own = this.textToStore
     if (own !== null && own !== JSON.stringify(stored[this.#kind] ?? {})) {
       await store.storeRetention(this.#kind, own)
-      this.#stored.set(this.#kind, this.#own)
+      this.#stored.set(this.#kind, JSON.parse(own) as WrittenRetention)
     }
     this.#isPublished = true
   }

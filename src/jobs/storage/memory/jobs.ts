@@ -190,11 +190,13 @@ export class MemoryJobs implements JobTable {
     if (jobs.hasUnsorted) sortByEnd(jobs.released)
     jobs.hasUnsorted = false
     let isHeldAgain = false
+    const skipped = new Set(limits.skippedIds)
     for (const list of [jobs.released, jobs.ended])
       for (const entry of list) {
         const { id, sinceMs } = entry.row
         const isOld = sinceMs <= endedUntilMs
         if (!isOld && kept() <= keptMax && this.#hasRoomFor(entry, jobs)) break
+        if (skipped.has(id)) continue
         const aside = placeAside(jobs, entry, limits)
         if (aside !== undefined) {
           list.delete(entry)

@@ -488,7 +488,7 @@ export const storeRetention = statement<{ cluster: string; kind: string; limits:
   ON CONFLICT (namespace, key) DO UPDATE SET value = excluded.value`)
 
 export const countJobs = statement<
-  { cluster: string; queue: number | undefined },
+  { cluster: string; queue: number | undefined; keptMax: number | undefined },
   PostgresJobCounts
 >(`
   SELECT number AS queue, kept, date_part('epoch', now() - oldest) AS "oldestSeconds",
@@ -500,8 +500,9 @@ export const countJobs = statement<
          (SELECT json_object_agg(key, value::json)::text FROM mpreg.pair
           WHERE namespace = ${RETENTION}) AS retention
   FROM mpreg.queue, LATERAL (
-    SELECT count(*) AS kept, min(ended) AS oldest FROM mpreg.job
-    WHERE queue = number AND ended IS NOT NULL) ended
+    SELECT count(*) AS kept, min(ended) AS oldest FROM (
+      SELECT ended FROM mpreg.job WHERE queue = number AND ended IS NOT NULL
+      ORDER BY ended LIMIT @keptMax::integer) counted) ended
   WHERE cluster = @cluster AND (@queue::integer IS NULL OR number = @queue)`)
 
 /**

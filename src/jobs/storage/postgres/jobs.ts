@@ -252,9 +252,12 @@ export class PostgresJobTables {
 
   // --- pruning ---
 
-  /** Counts the jobs of one queue, or of every queue of the cluster. */
-  count(queue?: number): Promise<readonly sql.PostgresJobCounts[]> {
-    return sql.countJobs(this.#query, { cluster: this.#cluster, queue })
+  /**
+   * Counts the jobs of one queue, or of every queue of the cluster.
+   * @param keptMax If given, it counts only this many ended jobs of each queue.
+   */
+  count(queue?: number, keptMax?: number): Promise<readonly sql.PostgresJobCounts[]> {
+    return sql.countJobs(this.#query, { cluster: this.#cluster, queue, keptMax })
   }
 
   /** Stores the limits of one kind of process, which {@link count} reports to all others. */

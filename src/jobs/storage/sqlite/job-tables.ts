@@ -113,7 +113,8 @@ const BACKWARDS = `submitted >= ? AND (submitted, id) < (?, ?)
   ORDER BY submitted DESC, id DESC LIMIT ?`
 const PARTS = 'job_part WHERE queue = ? AND id = ? AND name >= ? AND name < ?'
 const OLDEST = `SELECT rowid FROM job INDEXED BY job_ended
-  WHERE queue = ? AND has_ended = 1 AND since <= ? ORDER BY since LIMIT ?`
+  WHERE queue = ? AND has_ended = 1 AND since <= ? AND id NOT IN (SELECT value FROM json_each(?))
+  ORDER BY since LIMIT ?`
 const SET_ASIDE_JOBS = `job INDEXED BY job_held WHERE queue = ? AND ${SET_ASIDE}`
 const HAS_HOLD = `EXISTS (
   SELECT 1 FROM job_part hold
@@ -353,14 +354,16 @@ export class SqliteJobTables implements JobTable {
     const { count, prune, setAside, takeBackOld } = this.#sql
     const number = this.#numberOf(queue)
     const spares = Number(limits.sparesFailures === true)
+    const skipped = JSON.stringify(limits.skippedIds ?? [])
     let spared = 0
     /** Returns the number of jobs that it has deleted. */
     function pruneOldest(untilMs: number, max: number): number {
-      const held = Number(setAside.run(number, untilMs, max, spares, holdsEndedUntilMs).changes)
+      const oldest = [number, untilMs, skipped]
+      const held = Number(setAside.run(...oldest, max, spares, holdsEndedUntilMs).changes)
       spared += held
-      return Number(prune.run(number, untilMs, max - held).changes)
+      return Number(prune.run(...oldest, max - held).changes)
     }
-    takeBackOld.run(number, holdsEndedUntilMs, spares)
+    if (!limits.skipsSetAside) takeBackOld.run(number, holdsEndedUntilMs, spares)
     const old = pruneOldest(endedUntilMs, JOBS_PRUNED_AT_ONCE)
     const left = Number(count.get(number)?.ended ?? 0)
     const extra = Math.max(0, Math.min(left - keptMax, JOBS_PRUNED_AT_ONCE - old - spared))

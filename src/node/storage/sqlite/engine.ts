@@ -121,6 +121,8 @@ const LIGHT: ReadonlySet<string> = new Set([
 
 /** These changes need only a few bytes for each message, and let consumers drain a full file. */
 const SETTLING: ReadonlySet<QueueChange[0]> = new Set(['note', 'remove', 'bury', 'forget'])
+/** These methods need as little, and free the disk or the heap. */
+const TIDYING: ReadonlySet<string> = new Set(['pruneJobs', 'indexLetters'])
 
 function isFull(answer: EngineAnswer): boolean {
   const error = 'error' in answer ? answer.error : undefined
@@ -293,8 +295,11 @@ function createTransactions(tables: ReturnType<typeof openTables>, undo: (() => 
       return transact(limited)
     } catch (error) {
       const [, method, , changes] = calls[0] as Call
-      if (calls.length > 1 || method !== 'change' || primaryCode(error) !== FULL) throw error
-      const isUnlimited = (changes as readonly QueueChange[]).every(([what]) => SETTLING.has(what))
+      const mayBorrow = calls.length === 1 && (method === 'change' || TIDYING.has(method))
+      if (!mayBorrow || primaryCode(error) !== FULL) throw error
+      const isUnlimited =
+        TIDYING.has(method) ||
+        (changes as readonly QueueChange[]).every(([what]) => SETTLING.has(what))
       return limit.borrowing(() => transact(isUnlimited ? () => answersOf(calls) : limited))
     }
   }

@@ -153,7 +153,7 @@ export class LocalContents implements Contents {
       do removed += this.#removeAll(sentUntil)
       while (this.#store.backlog.hasParked && (await this.fetchMore()))
       this.#state.jobs.tidy()
-      await this.#state.journal?.written()
+      await this.#state.journal?.writtenAtAnyCost()
     }
     return removed
   }

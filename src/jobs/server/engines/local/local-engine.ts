@@ -158,7 +158,7 @@ export class LocalEngine implements QueueEngine {
   }
 
   oldestDeadLetterAt(): number | null {
-    return this.#state.deadLetters.notes()[0]?.diedAt ?? null
+    return this.#state.deadLetters.oldestDiedAt()
   }
 
   countDeadByError(): readonly CountedError[] {

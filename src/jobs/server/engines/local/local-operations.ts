@@ -109,12 +109,16 @@ export class LocalOperations implements MessageOperations {
   }
 
   async removeLetters(ids: readonly string[]): Promise<number> {
-    const { deadLetters } = this.#state
+    const { deadLetters, journal } = this.#state
     let removed = 0
     for (let at = 0; at < ids.length; at += LETTERS_AT_ONCE) {
       const some = ids.slice(at, at + LETTERS_AT_ONCE)
-      removed += await this.#forgetLetters(some.filter((id) => !deadLetters.isReserved(id)))
+      const free = some.filter((id) => !deadLetters.isReserved(id))
+      // A full file may take only all removals together, so the last write decides.
+      removed += this.#forgetLetters(free)
+      await journal?.settled()
     }
+    if (ids.length > 0) await journal?.writtenAtAnyCost()
     return removed
   }
 
@@ -223,7 +227,8 @@ export class LocalOperations implements MessageOperations {
     unmoved: readonly string[],
   ): Promise<void> {
     for (const id of unmoved) this.#state.deadLetters.release(id)
-    await this.#forgetLetters(moved)
+    this.#forgetLetters(moved)
+    await this.#state.journal?.written()
   }
 
   async addLetter(
@@ -249,12 +254,11 @@ export class LocalOperations implements MessageOperations {
       throw new Error(`queue ${name} is moving to another node; try again in a moment`)
   }
 
-  async #forgetLetters(ids: readonly string[]): Promise<number> {
+  #forgetLetters(ids: readonly string[]): number {
     const { deadLetters, journal } = this.#state
     deadLetters.prefetch(ids)
     const numbers = ids.flatMap((id) => deadLetters.remove(id) ?? [])
     for (const number of numbers) journal?.record(['forget', number])
-    await journal?.written()
     return numbers.length
   }
 

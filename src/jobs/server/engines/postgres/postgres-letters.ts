@@ -80,10 +80,14 @@ export class PostgresLetters {
     const { counts, number, state, store, storedOptions } = this.#rows
     const { dead_letters_max: limit, enable_dead_letter_queue: isEnabled } = state.config
     const max = Math.max(limit ?? Number.POSITIVE_INFINITY, this.#limitToKeep)
+    if (isEnabled) this.#unwanted = []
     if (this.#unwanted.length > 0) {
       const ids = [...this.#unwanted]
       const removed = await store.removeLetters(number, ids, storedOptions)
-      this.#unwanted = this.#unwanted.slice(ids.length)
+      // Nothing is deleted by options that have changed, so the next poll has to try again.
+      const [current] = removed === 0 ? await store.list(number) : []
+      if (current === undefined || current.config === storedOptions)
+        this.#unwanted = this.#unwanted.slice(ids.length)
       counts.add('dead', -removed)
       state.tally.droppedFailures(removed)
     }

@@ -27,11 +27,11 @@ export class FailurePruning {
 
   async run(): Promise<void> {
     const { config, jobs, journal, name } = this.#state
-    if (config.keep_failed_runs === undefined || !jobs.archive.hasSetAside) return
+    if (config.keep_failed_runs === undefined || !jobs.archive.isVisitDue) return
     if (this.#isRunning) return
     this.#isRunning = true
     try {
-      do await journal?.flushed()
+      do await journal?.settled()
       while (
         this.#prune(await jobs.archive.table.listFailures(name, this.#needed())) ===
         JOBS_PRUNED_AT_ONCE
@@ -74,8 +74,9 @@ export class FailurePruning {
   }
 
   #beyond(failures: readonly ListedFailure[], limits: FailureLimits): ListedFailure[] {
-    const { deadLetters, jobs } = this.#state
+    const { deadLetters, jobs, journal } = this.#state
     const nowMs = jobs.nowMs()
+    const unsaved = journal?.unsavedJobIds()
     deadLetters.prefetch(failures.map(({ id }) => id))
     let { charactersMax: charactersLeft = Number.POSITIVE_INFINITY, countMax: runsLeft } = limits
     function takeRoom(characters = 0): boolean {
@@ -83,7 +84,8 @@ export class FailurePruning {
       return --runsLeft >= 0 && charactersLeft >= 0
     }
     const all = failures.filter(({ characters, hasHold, id, sinceMs }) => {
-      if (deadLetters.redriving.has(id) || deadLetters.isReserved(id)) return false
+      if (unsaved?.has(id) || deadLetters.redriving.has(id) || deadLetters.isReserved(id))
+        return false
       const ageSeconds = (nowMs - sinceMs) / 1000
       const isOld = ageSeconds >= limits.seconds
       const isBeyond = deadLetters.has(id)
@@ -97,12 +99,10 @@ export class FailurePruning {
   /** A run may have been retried since it was listed. Reading its row again blocks the process. */
   #unchanged(failures: readonly ListedFailure[]): string[] {
     if (failures.length === 0) return []
-    const { jobs, name } = this.#state
+    const { jobs } = this.#state
     const endsMs = new Map(failures.map(({ id, sinceMs }) => [id, sinceMs]))
-    return jobs.archive.now.readJobs(name, [...endsMs.keys()]).flatMap((stored) => {
-      const unsaved = jobs.peek(stored.id)
-      const row = unsaved === undefined ? stored : unsaved
-      return row && isFailure(row.state) && row.sinceMs === endsMs.get(row.id) ? row.id : []
-    })
+    return jobs
+      .allNow([...endsMs.keys()])
+      .flatMap((row) => (isFailure(row.state) && row.sinceMs === endsMs.get(row.id) ? row.id : []))
   }
 }

@@ -34,6 +34,8 @@ export interface JobArchiveInit {
 /** A durable queue may exceed its limit by this fraction, so that it prunes many jobs at a time. */
 const SLACK = 0.1
 const SLACK_MAX = 1_000
+/** A durable queue that has set aside n times this many jobs visits them in every nth round. */
+const VISITED_PER_ROUND = 20_000
 
 export class JobArchive {
   readonly #init: JobArchiveInit
@@ -55,6 +57,7 @@ export class JobArchive {
   dropped = 0
   #isPruning = false
   #needsCount = false
+  #roundsSinceVisit = 1
   readonly #pins = new Set<{ readonly ids: readonly string[] }>()
 
   constructor(init: JobArchiveInit) {
@@ -69,8 +72,10 @@ export class JobArchive {
     return this.kept + this.#setAside
   }
 
-  get hasSetAside(): boolean {
-    return this.#setAside > 0
+  /** Whether the next call of {@link tidy} visits the jobs that are set aside. */
+  get isVisitDue(): boolean {
+    if (this.#setAside === 0) return false
+    return !this.isDurable || this.#setAside <= this.#roundsSinceVisit * VISITED_PER_ROUND
   }
 
   get outcomeLimits(): OutcomeLimits {
@@ -157,7 +162,9 @@ export class JobArchive {
 
   /** Prunes, and also counts the held jobs, which would take too long for every round. */
   tidy(): void {
-    this.#needsCount = this.#setAside > 0
+    const { isVisitDue } = this
+    this.#needsCount ||= isVisitDue
+    this.#roundsSinceVisit = isVisitDue ? 1 : this.#roundsSinceVisit + 1
     this.#prune()
   }
 
@@ -174,16 +181,24 @@ export class JobArchive {
     this.#setAside = this.now.countSetAside(name)
   }
 
+  /** It goes on while the journal is stalled, because that may be for lack of space. */
   async #pruneStored(): Promise<void> {
-    const { name } = this.#init
+    const { journal, name } = this.#init
     this.#isPruning = true
     try {
       for (let isMore = true; isMore;) {
-        await this.#init.journal?.flushed()
+        await journal?.settled()
         if (this.#pins.size > 0) break
         const before = this.kept
-        const pruned = await this.table.pruneJobs(name, this.#limits())
-        this.#count(pruned, this.kept - before)
+        const wasStalled = journal?.isStalled
+        const pruned = await this.table.pruneJobs(name, {
+          ...this.#limits(),
+          skippedIds: [...(journal?.unsavedJobIds() ?? [])],
+          skipsSetAside: this.#setAside > VISITED_PER_ROUND && !this.#needsCount,
+        })
+        // The table's count lacks the jobs whose end a stalled journal has yet to store.
+        const isBehind = wasStalled || journal?.isStalled
+        this.#count(isBehind ? { ...pruned, kept: before } : pruned, this.kept - before)
         isMore = pruned.isMore
       }
       if (this.#needsCount) this.#setAside = await this.table.countSetAside(name)

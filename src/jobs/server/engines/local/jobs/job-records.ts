@@ -226,6 +226,16 @@ export class JobRecords {
     return row === undefined ? this.archive.readNow(id) : (row ?? undefined)
   }
 
+  /** Like {@link getNow}, with one read. It leaves out the jobs that do not exist. */
+  allNow(ids: readonly string[]): JobRow[] {
+    const rows = this.archive.now.readJobs(this.#init.name, ids)
+    const stored = new Map(rows.map((row) => [row.id, row]))
+    return ids.flatMap((id) => {
+      const row = this.peek(id)
+      return (row === undefined ? stored.get(id) : row) ?? []
+    })
+  }
+
   followBlocked(listener: BlockedListener): void {
     this.#blockedListener = listener
     for (const id of this.blocked.keys()) listener(id, true)
@@ -437,11 +447,11 @@ export class JobRecords {
   suspendedJobs(): readonly JobRow[] {
     if (this.suspended === 0) return []
     const { journal, name } = this.#init
-    journal?.writeNow()
+    const ids = journal?.unsavedJobIds() ?? new Set<string>()
     const before = { submittedMs: Number.MAX_SAFE_INTEGER, id: '' }
-    const scan = { states: ['suspended'], before, sinceMs: 0, max: this.suspended }
-    const ids = this.archive.now.scanJobs(name, scan).map(({ id }) => id)
-    return this.archive.now.readJobs(name, ids)
+    const scan = { states: ['suspended'], before, sinceMs: 0, max: this.suspended + ids.size }
+    for (const { id } of this.archive.now.scanJobs(name, scan)) ids.add(id)
+    return this.allNow([...ids]).filter(({ state }) => state === 'suspended')
   }
 
   // --- merging ---

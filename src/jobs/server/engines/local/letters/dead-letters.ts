@@ -197,6 +197,13 @@ export class DeadLetters {
     return Array.from(this.#letters, ([id, { letter }]) => noteOf(id, letter, END))
   }
 
+  oldestDiedAt(): number | null {
+    const paged = this.#store?.paged
+    const row = paged?.oldest()
+    const death = row ? paged?.deathOf(row) : this.#letters.values().next().value?.letter
+    return death?.died_at ?? null
+  }
+
   /** Counts the errors that consumers reported, most frequent first. */
   byError(): CountedError[] {
     return this.#counts.list()

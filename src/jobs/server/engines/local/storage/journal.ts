@@ -123,6 +123,15 @@ export class Journal {
   }
 
   /**
+   * Like {@link written}, for an operator's deletion. It may be what ends a stall, so the journal
+   * tries at once, however many changes it has.
+   */
+  async writtenAtAnyCost(): Promise<void> {
+    await this.settled()
+    if (this.#stall !== undefined) await this.#retry()
+  }
+
+  /**
    * Waits for the writes that are under way, before a read that must see all changes. Rejects with
    * `StorageError` while the journal is stalled.
    * @param id If given, only unsaved changes of this job make it reject.
@@ -146,13 +155,23 @@ export class Journal {
     return this.#unsaved.rowOf(id)
   }
 
+  /** Returns the ids of the jobs whose row or parts in the store may be out of date. */
+  unsavedJobIds(): Set<string> {
+    return new Set(this.#unsaved.jobIds())
+  }
+
+  get isStalled(): boolean {
+    return this.#stall !== undefined
+  }
+
   /**
    * Callers also use it to refuse new work, which would pile up behind the failed write.
    * @param id If given, only unsaved changes of this job or of its parts count.
    * @throws {StorageError} If the journal is stalled.
    */
   checkSaved(id?: string): void {
-    if (this.#stall !== undefined && (id === undefined || this.#unsaved.concerns(id)))
+    if (this.#stall === undefined) return
+    if (id === undefined || this.#unsaved.jobIds().some((one) => one === id))
       throw this.#stall.error
   }
 

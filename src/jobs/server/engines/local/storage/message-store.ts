@@ -250,8 +250,8 @@ export class MessageStore {
   }
 
   /**
-   * Removes the messages that are only in the store. Rejects with `StorageError` if the storage
-   * fails.
+   * Removes the messages that are only in the store. Rejects with `StorageError` if they cannot be
+   * read. The caller checks the journal, because a full file may take only all removals together.
    * @returns The number of removed messages.
    */
   async purge(): Promise<number> {
@@ -266,7 +266,7 @@ export class MessageStore {
       removed += ids.length
       isMore = ids.length > 0 && (taken.next !== null || taken.dueMs !== null)
       for (const id of ids) journal?.record(['remove', id])
-      await journal?.written()
+      await journal?.settled()
     }
     return removed
   }

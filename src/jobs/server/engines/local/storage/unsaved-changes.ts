@@ -42,8 +42,13 @@ export class UnsavedChanges {
     return this.#passed.has(batch)
   }
 
+  /** The store keeps the order, so it has the earlier batches too, whose answers may come later. */
   saved(batch: ChangeBatch): void {
-    if (!this.#passed.delete(batch)) return
+    for (const earlier of this.#passed) if (this.#passed.has(batch)) this.#forget(earlier)
+  }
+
+  #forget(batch: ChangeBatch): void {
+    this.#passed.delete(batch)
     this.size -= batch.length
     if (this.#rows.size === 0) return
     for (const change of batch)
@@ -55,8 +60,10 @@ export class UnsavedChanges {
     return this.#rows.get(id)?.[3]
   }
 
-  /** Whether the row or a part of this job is unsaved. It searches all changes. */
-  concerns(id: string): boolean {
-    return [...this.#passed, this.#recent].some((batch) => batch.some((one) => one[1] === id))
+  /** Yields the id of the job for each unsaved row and part. It searches all changes. */
+  *jobIds(): Generator<string> {
+    for (const batch of [...this.#passed, this.#recent])
+      for (const change of batch)
+        if (change[0] === 'job' || change[0] === 'jobPart') yield change[1]
   }
 }
