@@ -190,13 +190,12 @@ export class MemoryJobs implements JobTable {
     if (jobs.hasUnsorted) sortByEnd(jobs.released)
     jobs.hasUnsorted = false
     let isHeldAgain = false
-    const skipped = new Set(limits.skippedIds)
     for (const list of [jobs.released, jobs.ended])
       for (const entry of list) {
         const { id, sinceMs } = entry.row
         const isOld = sinceMs <= endedUntilMs
         if (!isOld && kept() <= keptMax && this.#hasRoomFor(entry, jobs)) break
-        if (skipped.has(id)) continue
+        if (limits.skippedIds?.includes(id)) continue
         const aside = placeAside(jobs, entry, limits)
         if (aside !== undefined) {
           list.delete(entry)
@@ -205,7 +204,7 @@ export class MemoryJobs implements JobTable {
           uncount(jobs, entry)
           spared++
         } else {
-          if (!isOld) dropped++
+          dropped += Number(!isOld)
           this.#setRow(queue, id, null)
         }
       }
