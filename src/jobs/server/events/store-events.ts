@@ -1,5 +1,5 @@
 /** Stores the jobs of events in one transaction, so that an event has all its effects or none. */
-import { MpregError, type QueueRefusal, queueRefusal } from '../../../core/wire/index.ts'
+import { MpregError, type QueueRefusal } from '../../../core/wire/index.ts'
 import { EVENTS_QUEUE } from '../../wire/index.ts'
 import type { Queue, SharedView } from '../front/queue.ts'
 import { isRepeat } from '../front/send-result.ts'
@@ -37,21 +37,17 @@ export async function storeEvents(
   const fresh = events.map((one) =>
     known.has(one.jobs[0]?.id) ? [] : one.jobs.filter(({ id }) => !known.has(id)),
   )
-  if (jobs.length > 1) await checkAll(queue, fresh.flat())
-  // The queue may have filled up since the check. The first job comes last, so that a repeat
-  // completes an event that was refused halfway.
-  const ordered = fresh.flatMap((own) => own.toReversed())
   const sent = await (jobs.length > 1
-    ? queue.enqueueTogether(ordered)
-    : Promise.all(ordered.map((job) => queue.enqueue(job))))
+    ? queue.enqueueTogether(fresh.flat())
+    : Promise.all(fresh.flat().map((job) => queue.enqueue(job))))
   const refused = sent.find(({ success }) => !success)
   if (refused !== undefined)
     throw new EventRefusedError({
       code: refused.error_code ?? 'storage_failed',
       text: `${refused.error_message}`,
     })
-  const lastOf = ({ length }: readonly EventJob[]) => sent.splice(0, length).slice(-1)
-  return fresh.map((own) => lastOf(own).some((one) => !isRepeat(one)))
+  const firstOf = ({ length }: readonly EventJob[]) => sent.splice(0, length).slice(0, 1)
+  return fresh.map((own) => firstOf(own).some((one) => !isRepeat(one)))
 }
 
 /** Returns the argument of `mpreg.send_prepared`, which is a list of rows for each event. */
@@ -60,10 +56,9 @@ export async function prepareEvents(
   shared: SharedView,
   events: readonly PlannedEvent[],
 ): Promise<string> {
-  await loadKeys(
-    queue,
-    events.flatMap(({ jobs }) => jobs),
-  )
+  const { cipher } = queue.encryption
+  const all = events.flatMap(({ jobs }) => jobs)
+  await Promise.all(all.map(({ options, payload }) => cipher.load(options, payload)))
   const rowOf = ({ id, options, payload, topic }: EventJob): string => {
     const prepared = shared.prepare(topic, payload, options, id)
     if ('row' in prepared) return prepared.row
@@ -88,16 +83,4 @@ async function knownIds(
       state !== 'unknown' || tombstones?.has(id) ? id : [],
     ),
   )
-}
-
-async function checkAll(queue: Queue, jobs: readonly EventJob[]): Promise<void> {
-  await loadKeys(queue, jobs)
-  for (const refusal of await Promise.all(jobs.map((job) => queue.refusalOf(job))))
-    if (refusal !== undefined) throw new EventRefusedError(refusal)
-  if (queue.statistics().current_queue_size + jobs.length > queue.config.max_size)
-    throw new EventRefusedError(queueRefusal('queue_full'))
-}
-
-function loadKeys({ encryption }: Queue, jobs: readonly EventJob[]): Promise<unknown> {
-  return Promise.all(jobs.map(({ options, payload }) => encryption.cipher.load(options, payload)))
 }

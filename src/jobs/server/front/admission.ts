@@ -112,8 +112,8 @@ export class Admission {
   }
 
   /**
-   * Sends messages in one transaction. If one has to wait, all do. If one is refused, so are those
-   * after it.
+   * Sends messages in one transaction. If one has to wait, all do. If one is refused, all
+   * are.
    */
   async sendTogether(sends: readonly Send[], together: Together): Promise<QueueSendResult[]> {
     const { cipher } = this.#state
@@ -183,31 +183,52 @@ export class Admission {
   }
 
   #decideAll({ sends, together }: Omit<WaitingSends, 'answer'>, found: LookedUp[]): Answer[] {
-    let refused: QueueSendResult | undefined
-    const decide = () =>
-      sends.map((send, at) => {
-        const answer = refused ?? this.#decide(send, found[at] ?? NOTHING_FOUND)
-        if ('success' in answer && !answer.success) refused = answer
-        return answer
-      })
-    return together ? together(decide) : decide()
+    const decide = () => sends.map((send, at) => this.#decide(send, found[at] ?? NOTHING_FOUND))
+    if (together === undefined) return decide()
+    const refusal = this.#groupRefusal(sends, found)
+    return refusal ? sends.map((send) => this.#refuse(send, refusal)) : together(decide)
   }
 
-  #decide(send: Send, found: LookedUp): Answer {
-    const { deduplication, gate, isClosed, sends } = this.#state
-    const { fingerprint, isRelease, repeatKey } = send
-    if (found.earlier?.isRepeated === true) return this.#state.repeated(found.earlier.id)
-    if (repeatKey !== undefined && (isRelease ? sends.hasOwn(repeatKey) : sends.has(repeatKey)))
-      return this.#repeat(send, repeatKey)
-    if (isClosed) return this.#refuse(send, queueRefusal('queue_closed'))
+  /** Returns why one of these sends would be refused if those before it were accepted. */
+  #groupRefusal(sends: readonly Send[], found: LookedUp[]): QueueRefusal | undefined {
+    const earlier = new Set<string | Send>()
+    for (const [at, send] of sends.entries()) {
+      const facts = found[at] ?? NOTHING_FOUND
+      const key = send.repeatKey ?? send
+      if (facts.earlier?.isRepeated === true || this.#isRepeat(send) || earlier.has(key)) continue
+      const refusal = this.#newRefusal(send, facts) ?? this.#roomRefusal(send, facts, earlier.size)
+      if (refusal !== undefined) return refusal
+      earlier.add(key)
+    }
+    return undefined
+  }
+
+  #isRepeat({ isRelease, repeatKey }: Send): boolean {
+    const { sends } = this.#state
+    return repeatKey !== undefined && (isRelease ? sends.hasOwn(repeatKey) : sends.has(repeatKey))
+  }
+
+  /** Returns why a send that is no repeat is refused, however much room the queue has. */
+  #newRefusal(send: Send, found: LookedUp): QueueRefusal | undefined {
+    const { deduplication, isClosed } = this.#state
+    const { fingerprint, isRelease } = send
+    if (isClosed) return queueRefusal('queue_closed')
     if (
       found.earlier !== undefined ||
       (fingerprint !== undefined && deduplication.isDuplicate(fingerprint))
     )
-      return this.#refuse(send, queueRefusal('duplicate_message'))
-    const refusal =
+      return queueRefusal('duplicate_message')
+    return (
       this.#state.tombstones.refusalOf(send.id, send.options, { isRelease }) ??
       this.#state.contentRefusal(send)
+    )
+  }
+
+  #decide(send: Send, found: LookedUp): Answer {
+    const { gate } = this.#state
+    if (found.earlier?.isRepeated === true) return this.#state.repeated(found.earlier.id)
+    if (this.#isRepeat(send)) return this.#repeat(send, send.repeatKey as string)
+    const refusal = this.#newRefusal(send, found)
     if (refusal !== undefined) return this.#refuse(send, refusal)
     const noRoom = this.#roomRefusal(send, found)
     if (noRoom !== undefined && !this.#mayReplace(send)) return this.#refuse(send, noRoom)
@@ -272,17 +293,18 @@ export class Admission {
     return id ?? this.#state.env.random.ulid()
   }
 
-  #roomRefusal(send: Send, found: LookedUp): QueueRefusal | undefined {
+  /** @param ahead Further messages that count as waiting, and as having the same key. */
+  #roomRefusal(send: Send, found: LookedUp, ahead = 0): QueueRefusal | undefined {
     const { config } = this.#state
     const { claim, id = '', options } = send
-    const waiting = this.#waitingBefore(send)
+    const waiting = this.#waitingBefore(send) + ahead
     const ofKey = dependsOnKey(config, options, waiting)
       ? this.#waitingOf(fairKeyIn(options), found)
       : undefined
     const line = claim && (found.line ?? this.#intake.slots?.lineOf(claim))
     const refusal =
       (send.isRelease ? undefined : this.#state.newWorkRefusal) ??
-      roomRefusal(config, options, waiting, ofKey, line)
+      roomRefusal(config, options, waiting, ofKey === undefined ? ofKey : ofKey + ahead, line)
     return refusal && isJob(send) && this.#intake.slots?.isCancelling(id) ? undefined : refusal
   }
 

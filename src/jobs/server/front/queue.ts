@@ -75,7 +75,7 @@ export interface Queue {
    * @internal
    */
   together<T>(start: () => T): T
-  /** Stores messages in one transaction, unless the queue is shared. None follows a refused one. */
+  /** Stores messages in one transaction, unless the queue is shared. If one is refused, all are. */
   enqueueTogether(messages: readonly OutgoingMessage[]): Promise<QueueSendResult[]>
   /**
    * Returns why such a message would be refused now for its content or for lack of room.

@@ -78,6 +78,19 @@ describe('jobs of a durable queue', () => {
     }
   })
 
+  it('are all refused if only some of them fit when their turn comes', async () => {
+    const { data, queue } = start(undefined, undefined, { max_size: 2 })
+    const job = (id: string) => ({ topic: 'q', payload: ONE, options: jobOptions({}), id })
+    const earlier = ['x', 'y', 'z'].map((id) => queue.enqueue(job(id)))
+    const group = queue.enqueueTogether([job('a'), job('b')])
+    queue.reconfigure({ ...queue.config, max_size: 4 })
+    const [answers] = await Promise.all([group, ...earlier])
+    expect(answers).toMatchObject([{ error_code: 'queue_full' }, { error_code: 'queue_full' }])
+    expect(openMemoryStorage(data).now.jobs.readJobs('q', ['a', 'b'])).toEqual([])
+    const repeated = await queue.enqueueTogether([job('x'), job('a'), job('a'), job('y')])
+    expect(repeated.map(({ success }) => success)).toEqual([true, true, true, true])
+  })
+
   it('all complete, and none again that was answered, at whichever write the node is killed', async () => {
     let writes = 0
     for (let isKilled = true; isKilled; writes++) {
