@@ -19,6 +19,7 @@ export * from './queue-guarantees.ts'
 export { JOBS_PER_CALL_MAX } from './queue-job-operations.ts'
 export { QUEUE_RECEIVE_MAX } from './queue-message-operations.ts'
 export type * from './queue-messages.ts'
+export * from './queue-names.ts'
 export * from './queue-news.ts'
 export * from './queue-operations.ts'
 export {

@@ -57,3 +57,38 @@ it.each(sampleOf(CASES))('while its node is down: %o', async ({ end, hasQueues, 
   await fabric.settle(web().send('only-abroad', 1))
   expect([waiting(ABROAD), waiting(ABROAD, 'only-abroad')]).toEqual([1, 1])
 })
+
+it.each([false, true])(
+  'also for a node without a disk that starts meanwhile (queues: %s)',
+  async (hasQueues) => {
+    const LATE = 3
+    const fabric = await createTestFabric({
+      nodes: 4,
+      seed: 1,
+      start: false,
+      settings: (index) => ({
+        clusterId: index === ABROAD ? 'west' : 'east',
+        federationConfig: { federationMode: 'permissive_bridging' },
+        peers: [ABROAD, WEB].slice(0, index).map((at) => `ws://n${at}:7000`),
+        ...(index === LATE && hasQueues && { enableDefaultQueue: true, queuePreset: 'reliable' }),
+      }),
+    })
+    onTestFinished(() => fabric.close())
+    for (const index of [ABROAD, WEB, WORKER]) await fabric.start(index)
+    for (const name of ['mails', 'only-abroad'])
+      await fabric.settle(fabric.node(ABROAD).declareQueue(name))
+    await fabric.settle(fabric.node(WORKER).declareQueue('mails'))
+    await fabric.advance(5_000)
+    await fabric.stop(WORKER)
+    await fabric.advance(30_000)
+    await fabric.start(LATE)
+    const late = fabric.node(LATE)
+    for (const afterMs of [0, 10_000]) {
+      await fabric.advance(afterMs)
+      await fabric.settle(Promise.allSettled([late.send('mails', 1), late.submit('mails', 2)]))
+    }
+    await fabric.settle(late.send('only-abroad', 1))
+    const abroad = ['mails', 'only-abroad'].map((name) => fabric.node(ABROAD).queues?.get(name))
+    expect(abroad.map((queue) => queue?.statistics().current_queue_size)).toEqual([0, 1])
+  },
+)

@@ -44,6 +44,7 @@ export type PeerExtension =
   | 'users/1'
   | 'queue-news/1'
   | 'output/1'
+  | 'queue-names/1'
   | 'batches/1'
   | 'hub/1'
   | 'leaf/1'
@@ -66,6 +67,7 @@ export const PEER_EXTENSIONS: readonly PeerExtension[] = [
   'users/1',
   'queue-news/1',
   'output/1',
+  'queue-names/1',
 ]
 
 export type LinkKind = 'dialed' | 'accepted'

@@ -367,6 +367,7 @@ describe('accepting a peer', () => {
         'users/1',
         'queue-news/1',
         'output/1',
+        'queue-names/1',
       ],
     })
     expect(peer.frames[1]).toEqual({

@@ -89,6 +89,7 @@ export class JoinedQueues {
       env,
       clusterId,
       catalog,
+      links: fabric.links,
       keys: () => (!isInPostgres && host.storage()?.isDurable ? host.storage()?.keys : undefined),
     })
     this.absent = new UnavailableQueues({
@@ -208,6 +209,7 @@ export class JoinedQueues {
       publications: this.#publications,
       staysInCluster: (command) => this.ownNames.concerns(command),
       frames: {
+        'fabric-queue-names': (from, { payload }) => this.ownNames.receive(from, payload),
         'fabric-queue-news': (from, { payload }) => this.#wakeups?.receive(from, payload),
         'fabric-output': (from, { payload }) =>
           this.#served()?.outputs.receive(from, readOutputNews(payload)),
@@ -266,6 +268,7 @@ export class JoinedQueues {
       this.federation.linkLost(nodeId)
       return
     }
+    this.ownNames.linked(nodeId)
     this.federation.linkMade(nodeId)
     if (this.#served()?.claims !== undefined && !this.#stopping.signal.aborted)
       this.#host.env.timers.after(LEARN_MS, () => void this.#learn(nodeId).catch(() => {}))
