@@ -208,6 +208,7 @@ async function send(
     ...message.options,
     headers: { ...message.options.headers, ...headers },
     delay_seconds: 0,
+    ...(guarantee !== 'quorum' && { required_acknowledgments: 1 }),
     // A moved message must not replace one in the target queue, which may be newer.
     replace_key: null,
     fair_key: fairKeyIn(move, message),

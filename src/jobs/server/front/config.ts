@@ -225,6 +225,11 @@ export function queueConfig(
     else check(`workflow '${workflow}'`, camelCase(option), value, rule, IN_DEFINITION)
     config[option] = value
   }
+  const { deduplication_window_seconds: window, enable_deduplication: isNamed } = given
+  if (window != null && isNamed == null && !config.enable_deduplication)
+    throw new QueueOptionError(
+      `${where}: deduplication_window_seconds has no effect without enable_deduplication; set both, or remove the window`,
+    )
   const { max_open_per_key: openMax = null } = config
   if (openMax !== null && workflow === undefined)
     throw new QueueOptionError(
@@ -418,6 +423,22 @@ export function checkGuarantee(name: string, given: unknown): QueueMessageGuaran
   if (!guarantee.holds(given))
     check(`message for queue ${name}`, 'delivery_guarantee', given, guarantee)
   return given as QueueMessageGuarantee
+}
+
+/**
+ * Checks the options that a program has written. Stored messages and those of other nodes are not
+ * checked, because they have been confirmed or come from Python.
+ * @throws {QueueOptionError} If `required_acknowledgments` would have no effect.
+ */
+export function checkQuorum(
+  name: string,
+  options: QueueSendOptions | undefined,
+  given?: QueueMessageGuarantee,
+): void {
+  if (given !== 'quorum' && (options?.required_acknowledgments ?? 1) > 1)
+    throw new QueueOptionError(
+      `message for queue ${name}: required_acknowledgments has no effect unless the delivery guarantee is quorum; name that guarantee, or remove the option`,
+    )
 }
 
 /** Returns the number of deliveries after which a message becomes a dead letter. */

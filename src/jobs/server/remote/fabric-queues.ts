@@ -2,6 +2,7 @@
 
 import type { QueueEntry } from '../../../core/wire/index.ts'
 import type { ClusterSendResult, QueueSendResult } from '../../wire/index.ts'
+import { checkQuorum } from '../front/config.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { ClusterSendInit } from './cross-cluster/cluster-send-options.ts'
 import type { QueueFederation, RemoteSendInit } from './federation.ts'
@@ -51,6 +52,7 @@ export class FabricQueues {
     init?: RemoteSendInit,
     isVisible?: (queue: string) => boolean,
   ): Promise<QueueSendResult> {
+    checkQuorum(name, init?.options, init?.guarantee)
     const { way } = this
     const { federation } = way
     const creating = this.creations && this.#createFor(name, this.creations, init)
@@ -76,6 +78,7 @@ export class FabricQueues {
     payload: unknown,
     init?: ClusterSendInit,
   ): Promise<ClusterSendResult> {
+    checkQuorum(name, init?.options, init?.guarantee)
     const { way } = this
     const isKnown = (cluster?: string) =>
       cluster === this.#clusterId || way.federation.directory.announced(name, cluster).length > 0

@@ -14,7 +14,7 @@ import {
   ReportedEncryptionError,
 } from '../../wire/index.ts'
 import { conditionOf } from '../events/match-tags.ts'
-import { checkMessageId, isMessageId } from '../front/config.ts'
+import { checkMessageId, checkQuorum, isMessageId } from '../front/config.ts'
 import { measuredSend } from '../front/counts/measured-sends.ts'
 import { isLateReport } from '../front/encryption/late-keys.ts'
 import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
@@ -119,6 +119,7 @@ function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: JobServiceDeps)
       after: referencesIn(queueName, parsed(after) ?? []),
       onDependencyFailure: policy ?? undefined,
     }
+    checkQuorum(queueName, job.options)
     // A queue that is being merged forwards jobs before the other one has its tombstones.
     const erased = queues.get(queueName)?.erasure.tombstones?.refusalOf(id ?? '', job.options)
     if (erased)

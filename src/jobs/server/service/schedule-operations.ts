@@ -10,7 +10,7 @@ import {
 } from '../../../core/wire/index.ts'
 import { BACKFILL_TIMES_MAX, type QueueSendOptions, type ScheduledJob } from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
-import { checkMessageId } from '../front/config.ts'
+import { checkMessageId, checkQuorum } from '../front/config.ts'
 import type { OutcomeSettings } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
@@ -49,6 +49,7 @@ export function scheduleOperations(
       'queue_schedule',
       (queue, input) => {
         const ofMessage = splitUser(withTagsHeader(queue.name, parsed(input.options) ?? {}))
+        checkQuorum(queue.name, ofMessage.options, input.delivery_guarantee)
         const scheduled = queues.schedule(queue.name, {
           name: input.schedule_name,
           topic: input.topic ?? queue.name,

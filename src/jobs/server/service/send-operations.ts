@@ -4,7 +4,7 @@ import { type Call, originOf } from '../../../core/rpc/calls.ts'
 import { quoted, RawJson } from '../../../core/wire/index.ts'
 import type { QueueInput, QueueSendResult } from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
-import { checkMessageId } from '../front/config.ts'
+import { checkMessageId, checkQuorum } from '../front/config.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
 import { rawOf } from '../front/message-format.ts'
 import { isRepeat } from '../front/send-result.ts'
@@ -32,6 +32,7 @@ class Sender {
     const { delivery_guarantee: guarantee, queue_name: name } = input
     const topic = input.topic ?? name
     const options = parsed(input.options) ?? {}
+    checkQuorum(name, options, guarantee)
     const messageId = input.message_id ?? undefined
     const targetCluster = input.target_cluster ?? undefined
     if ((messageId ?? targetCluster) !== undefined || this.#queues.get(name) === undefined) {
@@ -177,6 +178,7 @@ function transactionOperation(access: QueueAccess, meters: MessageMeters | undef
     (input, call) => {
       const { local_only: isLocal, message_id: id, payload, queue_name: queueName, topic } = input
       const options = parsed(input.options) ?? {}
+      checkQuorum(queueName, options)
       const kwargs = () => ({ payload, topic, options, message_id: id })
       return access.at(queueName, isLocal, call, kwargs, async (queue) => {
         const { shared } = queue

@@ -46,6 +46,7 @@ const options: fc.Arbitrary<Partial<QueueConfig>> = fc
 /** The options that every sequence starts with, unless it chooses others. */
 export const BASE_OPTIONS: Partial<QueueConfig> = {
   default_visibility_timeout_seconds: 0.5 * HOUR,
+  enable_deduplication: false,
   deduplication_window_seconds: 1.5 * HOUR,
   retry_backoff_max_seconds: BACKOFF,
 }
