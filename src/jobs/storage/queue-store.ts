@@ -1,5 +1,8 @@
 import type { JobChange, JobPart, JobRow } from './job-table.ts'
 
+/** The body of a message that has an order key contains one of these texts. */
+export const ORDER_KEY_TEXTS = ['"order_key":', '"replace_key":']
+
 /**
  * Stores queue messages so that they survive a restart of their node.
  *
@@ -30,8 +33,9 @@ export interface QueueStore {
    */
   take(queue: string, max: number, nowMs: number): Taken
   /**
-   * Hands the node all messages that were in flight when it ended, wherever they are in the queue.
-   * They fit into its memory, because they were there before.
+   * Hands the node all messages that were in flight when it ended, and the retries that may hold an
+   * order key, wherever they are in the queue. They fit into its memory, because they were there
+   * before.
    */
   takeInterrupted(queue: string): readonly TakenMessage[]
   /** Returns those of the ids whose messages no longer exist. */

@@ -5,9 +5,17 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createVirtualEnv } from '../../../src/core/base/index.ts'
 import type { Node } from '../../../src/index.ts'
-import { LocalLimitTable, type QueueChange } from '../../../src/jobs/storage/index.ts'
+import { QUEUES_PRESETS } from '../../../src/jobs/server/front/config.ts'
+import {
+  createMemoryData,
+  LocalLimitTable,
+  openMemoryStorage,
+  type QueueChange,
+} from '../../../src/jobs/storage/index.ts'
+import type { QueueSendOptions } from '../../../src/jobs/wire/index.ts'
 import { FailingDisk } from '../../node/storage/failing-disk.ts'
 import { openInThread } from '../../node/storage/in-thread.ts'
+import { createQueue } from '../../support/queues.ts'
 import { createDiskFabric } from '../workflows/generated/failing-writes.ts'
 
 interface Trial {
@@ -73,6 +81,94 @@ describe('a write that fails', () => {
         })
       },
     }))
+})
+
+describe('a queue whose disk is full for a long time', () => {
+  const FULL = { error: 'full', afterWrites: 0, share: 1 } as const
+
+  it('completes a run afterwards, however few retries it has', async () => {
+    const { disk, fabric } = await createDiskFabric(1)
+    using _disk = disk
+    using _fabric = fabric
+    let charges = 0
+    const order = fabric.node(0).workflow(
+      'order',
+      async (run) => {
+        await run.step('charge', () => {
+          if (++charges === 1) disk.fail(FULL)
+        })
+        return run.step('ship', () => 'shipped')
+      },
+      { queue: { maxRetries: 0 } },
+    )
+    await fabric.settle(order.ready)
+    const run = await fabric.settle(fabric.node(0).workflows.start('order', null))
+    await fabric.advance(11 * 60_000)
+    disk.repair()
+    expect(await fabric.settle(run.result())).toBe('shipped')
+    expect(charges).toBe(1)
+  })
+
+  it('counts no failed attempt, delivers the other messages, and repeats none meanwhile', async () => {
+    const { disk, fabric } = await createDiskFabric(1)
+    using _disk = disk
+    using _fabric = fabric
+    const node = fabric.node(0)
+    await fabric.settle(node.declareQueue('mails', { maxRetries: 0 }))
+    for (const name of ['first', 'second']) await fabric.settle(node.send('mails', name))
+    const queue = node.queues?.get('mails')
+    const receive = async () => {
+      const messages = await queue?.receive({ subscriberId: 'c', max: 1 })
+      return messages?.flatMap(({ attempt, payload }) => [payload.parse(), attempt])
+    }
+    disk.fail(FULL)
+    expect(await receive()).toEqual(['first', 1])
+    await fabric.advance(40_000)
+    expect(await receive()).toEqual(['second', 1])
+    await fabric.advance(40_000)
+    expect(await receive()).toEqual([])
+    disk.repair()
+    await fabric.advance(3_000)
+    expect(await receive()).toEqual(['first', 1])
+    await fabric.advance(40_000)
+    expect(queue?.statistics().dead_letters).toBe(1)
+  })
+})
+
+it('keeps a key behind its retry over a restart, however many messages are delayed', async () => {
+  const env = createVirtualEnv({ seed: 1 })
+  using disk = new FailingDisk(env)
+  const data = createMemoryData()
+  async function settle<T>(answer: T): Promise<Awaited<T>> {
+    await env.advance(50)
+    return await answer
+  }
+  for (const open of [() => disk.open(), () => openMemoryStorage(data)]) {
+    const start = () => {
+      const storage = open()
+      storage.now.queues.define('q', '{}')
+      const [{ messages = 0 } = {}] = storage.now.queues.queues()
+      const place = { storage, messages, nowMs: () => env.clock.wall() * 1000 }
+      return createQueue({ env, name: 'q', config: QUEUES_PRESETS.standard.queue, place })
+    }
+    let queue = start()
+    const send = (payload: number, options: QueueSendOptions) =>
+      queue.sendDurably('q', payload, undefined, options)
+    const receive = () => settle(queue.receive({ subscriberId: 'c', max: 9 }))
+    await settle(Promise.all([send(1, { order_key: 'k' }), send(2, { replace_key: 'r' })]))
+    for (const { message_id: id } of await receive())
+      await settle(queue.durably.reject(id, 'c', { delaySeconds: 60 }))
+    await settle(Promise.all([send(3, { order_key: 'k' }), send(4, { order_key: 'r' })]))
+    await settle(Promise.all(Array.from({ length: 600 }, () => send(0, { delay_seconds: 30 }))))
+    queue.close()
+    disk.abandon()
+    queue = start()
+    expect(await receive()).toEqual([])
+    await env.advance(60_000)
+    expect((await receive()).map(({ attempt }) => attempt).slice(0, 3)).toEqual([2, 2, 1])
+    queue.close()
+    disk.abandon()
+  }
 })
 
 it('stores the state of a limit together with its waiters, whichever write fails', async () => {

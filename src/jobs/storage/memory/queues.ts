@@ -12,6 +12,7 @@ import {
   type LetterQuery,
   type NewLetter,
   type NewMessage,
+  ORDER_KEY_TEXTS,
   type ParkedMessage,
   type PreviousMessage,
   type QueueChange,
@@ -111,23 +112,13 @@ export class MemoryQueues implements QueueStore {
     const of = this.#data.get(queue)
     if (of === undefined) return { messages: [], next: null, dueMs: null }
     const isDue = ({ dueMs }: Message): boolean => dueMs === null || dueMs <= nowMs
-    const messages = this.#untaken(of, isDue).slice(0, max)
-    for (const message of messages) message.isTaken = true
+    const messages = this.#untaken(of, isDue).slice(0, max).map(handOut)
     const [next] = this.#untaken(of, ({ dueMs }) => dueMs === null)
     const later = this.#untaken(of, ({ dueMs }) => dueMs !== null).map(
       ({ dueMs }) => dueMs as number,
     )
     return {
-      messages: messages.map(
-        ({ attempt, body, dueMs, id, rank }): TakenMessage => ({
-          id,
-          rank,
-          attempt,
-          body,
-          sentMs: sentMsOf(id),
-          ...(dueMs !== null && { dueMs }),
-        }),
-      ),
+      messages,
       next: next === undefined ? null : { rank: next.rank, id: next.id },
       dueMs: later.length === 0 ? null : Math.min(...later),
     }
@@ -136,15 +127,11 @@ export class MemoryQueues implements QueueStore {
   takeInterrupted(queue: string): readonly TakenMessage[] {
     const of = this.#data.get(queue)
     if (of === undefined) return []
-    const messages = this.#untaken(of, ({ attempt, dueMs }) => attempt > 0 && dueMs === null)
-    for (const message of messages) message.isTaken = true
-    return messages.map(({ attempt, body, id, rank }) => ({
-      id,
-      rank,
-      attempt,
-      body,
-      sentMs: sentMsOf(id),
-    }))
+    const hasKey = (body: string) => ORDER_KEY_TEXTS.some((text) => body.includes(text))
+    return this.#untaken(
+      of,
+      ({ attempt, body, dueMs }) => attempt > 0 && (dueMs === null || hasKey(body)),
+    ).map(handOut)
   }
 
   missing(queue: string, ids: readonly number[]): readonly number[] {
@@ -397,4 +384,10 @@ function changeMessage(
       letter: change[2],
       body: message.body,
     })
+}
+
+function handOut(message: Message): TakenMessage {
+  const { attempt, body, dueMs, id, rank } = message
+  message.isTaken = true
+  return { id, rank, attempt, body, sentMs: sentMsOf(id), ...(dueMs !== null && { dueMs }) }
 }

@@ -19,6 +19,7 @@ import {
   type MessagePosition,
   type NewLetter,
   type NewMessage,
+  ORDER_KEY_TEXTS,
   type ParkedMessage,
   type PreviousMessage,
   type QueueChange,
@@ -44,7 +45,10 @@ interface Served {
   readonly unread: Map<number, Unread>
   /** The number of fingerprints added since their size limit was last checked. */
   unchecked: number
-  /** The ids of the messages that were in flight when the file was opened, as JSON. */
+  /**
+   * The ids of the messages that were in flight or awaited a retry when the file was opened, as
+   * JSON.
+   */
   readonly interrupted?: string | undefined
 }
 
@@ -56,6 +60,8 @@ interface Unread {
   readonly afterId: number
   readonly lastId: number
 }
+
+type BegunRow = Omit<TakenMessage, 'dueMs' | 'sentMs'> & { readonly due: number | null }
 
 const REMOVED_AT_ONCE = 1_000
 /**
@@ -101,10 +107,11 @@ const STATEMENTS = {
   next: `SELECT message.id, rank, ifnull(attempt, 0) AS attempt, body FROM message LEFT JOIN delivery USING (id)
    WHERE message.queue = ? AND rank = ? AND message.id > ? AND message.id <= ? AND ifnull(is_taken = 0 AND due IS NULL, 1)
    ORDER BY message.id`,
-  inFlight: `SELECT queue, json_group_array(id) AS ids FROM delivery
-   WHERE attempt > 0 AND due IS NULL GROUP BY queue`,
-  untaken: `SELECT id, rank, attempt, body FROM delivery CROSS JOIN message USING (id)
-   WHERE id IN (SELECT value FROM json_each(?)) AND is_taken = 0 ORDER BY rank DESC, id`,
+  begun: 'SELECT queue, json_group_array(id) AS ids FROM delivery WHERE attempt > 0 GROUP BY queue',
+  untaken: `SELECT id, rank, attempt, body, due FROM delivery CROSS JOIN message USING (id)
+   WHERE id IN (SELECT value FROM json_each(?)) AND is_taken = 0
+   AND (due IS NULL OR ${ORDER_KEY_TEXTS.map((text) => `instr(body, '${text}')`).join(' OR ')})
+   ORDER BY rank DESC, id`,
   missing: `SELECT value FROM json_each(?)
    WHERE NOT EXISTS (SELECT 1 FROM message WHERE message.id = value)`,
   old: `SELECT id FROM message WHERE queue = ? AND rank = ? AND id > ? AND id <= ? AND id < ?
@@ -176,7 +183,7 @@ export class SqliteQueueTables implements QueueStore {
       this.#lastId = Math.max(this.#lastId, id ?? 0)
     }
     // No index finds these rows, so one scan serves all queues.
-    const inFlight = new Map(this.#sql.inFlight.all().map(({ ids, queue }) => [queue, String(ids)]))
+    const begun = new Map(this.#sql.begun.all().map(({ ids, queue }) => [queue, String(ids)]))
     for (const { name, number } of this.#sql.queues.all() as unknown as (StoredQueue & {
       number: number
     })[]) {
@@ -184,7 +191,7 @@ export class SqliteQueueTables implements QueueStore {
         number,
         unread: allUnreadRanges(db, number),
         unchecked: 0,
-        interrupted: inFlight.get(number),
+        interrupted: begun.get(number),
       })
     }
   }
@@ -280,10 +287,14 @@ export class SqliteQueueTables implements QueueStore {
   takeInterrupted(queue: string): readonly TakenMessage[] {
     const of = this.#served.get(queue)
     if (of?.interrupted === undefined) return []
-    const rows = this.#sql.untaken.all(of.interrupted) as unknown as Omit<TakenMessage, 'sentMs'>[]
+    const rows = this.#sql.untaken.all(of.interrupted) as unknown as BegunRow[]
     const messages = rows.filter((row) => isUnread(of, row))
     for (const { id } of messages) this.#sql.hold.run(id)
-    return messages.map((row) => ({ ...row, sentMs: sentMsOf(row.id) }))
+    return messages.map(({ due, ...row }) => ({
+      ...row,
+      sentMs: sentMsOf(row.id),
+      ...(due !== null && { dueMs: due }),
+    }))
   }
 
   missing(_queue: string, ids: readonly number[]): readonly number[] {

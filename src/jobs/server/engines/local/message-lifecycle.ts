@@ -41,7 +41,7 @@ import { type ConsumerDelivery, deliveriesTo, StoredMessage } from '../../front/
 import type { QueueSubscription } from '../../front/subscriptions.ts'
 import type { StoredDelivery } from './jobs/running-attempts.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
-import type { PendingMessages } from './pending-messages.ts'
+import { type PendingMessages, STALL_CHECK_MS } from './pending-messages.ts'
 
 /** The state that a store has recorded for a message that was not in memory. */
 export interface FetchedMessage {
@@ -363,6 +363,7 @@ export class MessageLifecycle {
     if (rejection?.unreadSeconds) return this.#release(stored, rejection.unreadSeconds * 1000)
     const isReceived = stored.deliveries[0]?.subscription === undefined
     if (isReceived && rejection !== undefined && isUnseen(rejection)) return this.#release(stored)
+    if (this.#state.journal?.isStalled && rejection?.requeue !== false) return this.#excuse(stored)
     this.#countFailure(stored, reason, detail)
     if (rejection !== undefined && isPostponed(rejection) && this.#state.deliveriesMax(message) > 1)
       this.#state.jobs.postponed(message)
@@ -376,7 +377,17 @@ export class MessageLifecycle {
     return attempt >= max && attempt >= max + this.#state.jobs.postponementsOf(message)
   }
 
-  /** Requeues a message that no handler has seen, without counting the attempt. */
+  /**
+   * An attempt that fails while the queue cannot store its changes may have failed for that reason.
+   * It does not count, and the next one waits for the end of the stall. The other messages are
+   * still delivered, because their acknowledgements may free the space that is missing.
+   */
+  #excuse(stored: StoredMessage): void {
+    this.#pending.keepWhileStalled(stored)
+    this.#release(stored, Math.max(STALL_CHECK_MS, (stored.rejection?.delaySeconds ?? 0) * 1000))
+  }
+
+  /** Requeues a message without counting the attempt. */
   #release(stored: StoredMessage, delayMs = 0): void {
     stored.attempt--
     this.#state.jobs.returned(stored.message, 'giveBack')

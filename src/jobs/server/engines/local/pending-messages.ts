@@ -45,6 +45,9 @@ export interface Parking {
 /** A durable queue parks the blocked messages beyond this number. */
 export const BLOCKED_MAX = 1_000
 
+/** How often a message that waits for the end of a stall looks whether that has come. */
+export const STALL_CHECK_MS = 1_000
+
 const ORDERING_OPTIONS = [
   'message_ttl_seconds',
   'fair_share',
@@ -66,6 +69,7 @@ export class PendingMessages {
   /** When delayed messages become ready, and when messages expire. */
   readonly #deadlines: DeadlineQueue<StoredMessage>
   #delayed = 0
+  readonly #keptWhileStalled = new WeakSet<StoredMessage>()
   /** Set only if the queue is durable. */
   parking: Parking | undefined
 
@@ -188,6 +192,11 @@ export class PendingMessages {
     }
   }
 
+  /** Extends the delays of a message for as long as the journal is stalled. */
+  keepWhileStalled(stored: StoredMessage): void {
+    this.#keptWhileStalled.add(stored)
+  }
+
   /** Returns the next message for subscribers, without removing it. */
   firstReady(): StoredMessage | undefined {
     return this.#first(false)
@@ -300,6 +309,11 @@ export class PendingMessages {
     stored.deadline = undefined
     const { place } = stored
     if (place === 'delayed' && this.#expiresMs(stored) > stored.readyMs) {
+      const { env, journal } = this.#state
+      if (journal?.isStalled && this.#keptWhileStalled.has(stored)) {
+        stored.readyMs = env.clock.monotonic() + STALL_CHECK_MS
+        return this.#setDeadline(stored, Math.min(stored.readyMs, this.#expiresMs(stored)))
+      }
       this.#delayed--
       this.#addReady(stored)
       this.#state.rounds.schedule()

@@ -54,12 +54,14 @@ export class Backlog implements Parking {
   /** When the first delayed message is due. */
   #dueMs: number | null = null
   /**
-   * True from startup until the delayed messages have been fetched too, so that they hold their
-   * order keys, count against the limits of their keys, and expire on time. A fair queue and the
+   * True from startup until the delayed messages have been fetched too, so that they
+   * count against the limits of their keys, and expire on time. A fair queue and the
    * queue of events fetch all of them, and any other queue fetches one batch.
    */
   #fetchesDelayed: boolean
-  /** True until the messages that were in flight before a restart have been fetched. */
+  /**
+   * True until the messages that were in flight or held an order key before a restart are fetched.
+   */
   #fetchesInterrupted: boolean
   /** The ids of the messages that open jobs referred to at startup, and that the store lacked. */
   readonly lost: ReadonlySet<number | null>

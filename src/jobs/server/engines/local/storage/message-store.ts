@@ -330,7 +330,7 @@ export class MessageStore {
       id,
       rank,
       attempt,
-      isSuspect: this.#countAsSuspect(message),
+      isSuspect: delaySeconds === 0 && this.#countAsSuspect(message),
       isPinned,
       wasInFlight,
       ageSeconds,
