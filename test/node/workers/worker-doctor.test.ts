@@ -151,6 +151,21 @@ const CASES: Readonly<Record<string, Case>> = {
     finds: ['critical worker_killed worker'],
     says: /crashes or is blocked as soon as it begins to work, in step 'charge'/,
   },
+  'calls that crash at once, of which the last two have just had a slow start': {
+    async play(world) {
+      await world.calls(2, { isKilled: true, seconds: 0.25 })
+      for (const _ of [1, 2])
+        await world.call({ isKilled: true, seconds: 3, busy_at: undefined }, 4)
+    },
+    finds: ['critical worker_killed worker'],
+  },
+  'calls that crash at once, and then idle ones with a slow start': {
+    async play(world) {
+      await world.calls(2, { isKilled: true, seconds: 0.25 })
+      await world.calls(3, { seconds: 3 })
+    },
+    finds: ['critical worker_killed worker'],
+  },
   'a scheduler that stops while a run is due': {
     async play(world) {
       await world.calls(10)

@@ -49,8 +49,13 @@ function findAmong(
   if (first === undefined || last === undefined) return undefined
   const recent = killed.slice(-JUDGED_MAX)
   const [task, seconds] = [commonestTask(recent), longestSeconds(recent)]
+  const isAtOnce = 2 * recent.filter(hasDiedAtOnce).length > recent.length
+  // A longer call disproves a time limit, but not a crash, which may follow a slow start. Only an
+  // endless call has no end that could show that it has survived.
+  const hasOutlived = (call: CallRecord) =>
+    (!isAtOnce || call.for_ms === undefined) &&
+    secondsOf(call) > seconds + signPauseSeconds(seconds)
   // An idle call returns at once, which says nothing about the busy ones.
-  const hasOutlived = (call: CallRecord) => secondsOf(call) > seconds + signPauseSeconds(seconds)
   const hasSurvived = (call: CallRecord): boolean =>
     stateOf(call, now) !== 'killed' &&
     (hasOutlived(call) ||
@@ -75,7 +80,6 @@ function findAmong(
   if (killed.length === 1 && isAccident()) return undefined
   const isOutage =
     2 * kills.length > judged.length || judged.slice(-2).every((call) => killed.includes(call))
-  const isAtOnce = 2 * recent.filter(hasDiedAtOnce).length > recent.length
   const queue = task?.queue ?? last.queues[0] ?? ''
   return {
     ...aboutWorker(worker, task === undefined ? [] : [queue], place),
