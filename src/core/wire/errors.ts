@@ -174,5 +174,10 @@ export class FrameError extends MpregError {
  */
 export function errorLine(error: unknown): string {
   const { message, name } = describeThrown(error)
-  return `${name}: ${message}`.replace(/\s+/g, (blanks) => (/[\r\n]/.test(blanks) ? ' ' : blanks))
+  return inOneLine(`${name}: ${message}`)
+}
+
+/** Replaces each line break, and the blanks around it, with one space. */
+export function inOneLine(text: string): string {
+  return text.replace(/\s+/g, (blanks) => (/[\r\n]/.test(blanks) ? ' ' : blanks))
 }

@@ -3,7 +3,7 @@
  * sentences of problems. Those may have a message in any of its forms, and may have cut it short.
  */
 import { maskCredentials } from '../../base/index.ts'
-import { withoutValues } from '../../wire/index.ts'
+import { inOneLine, withoutValues } from '../../wire/index.ts'
 import { errorFingerprint, errorKind } from '../work/names.ts'
 import { REDACTED } from './error-forms.ts'
 import { isOwnLine } from './own-errors.ts'
@@ -12,7 +12,6 @@ import { splitPlace, strictErrorText, WITHHELD_TEXT } from './strict-error.ts'
 export const ERASED_TEXT = '(erased)'
 
 const CLASS = /^(?:\w*(?:Error|Exception)|error): /
-const LINE_BREAK = /\s*[\r\n]\s*/g
 const WORD_CHARACTER = /[\p{L}\p{N}]/u
 /** A message of fewer words could be a name or a state, so it counts only where errors stand. */
 const PLAIN_WORDS_MIN = 3
@@ -29,7 +28,7 @@ const HEAD_CHARACTERS = 4
 
 /** Returns the message of an error's form, or undefined if it cannot have a customer's data. */
 export function messageOf(form: string): string | undefined {
-  let rest = form.replace(LINE_BREAK, ' ').trim()
+  let rest = inOneLine(form).trim()
   for (let before = ''; rest !== before;) {
     before = rest
     if (isOwnLine(rest)) return undefined
@@ -65,7 +64,7 @@ export class ErrorPhrases {
   erasedFrom(text: string): string {
     if (this.#phrases.size === 0) return text
     // Records have an error in one line, and logs have it with its line breaks.
-    const line = text.replace(LINE_BREAK, ' ')
+    const line = inOneLine(text)
     let [result, end] = ['', 0]
     for (const { at, phrase } of this.#matches(line)) {
       result += line.slice(end, at) + ERASED_TEXT

@@ -45,20 +45,29 @@ const REFUSED_URL = /(?<=Failed to parse URL from |Invalid URL: ).+/s
  * and its output. Even the first word of a command may be a secret, as in `PGPASSWORD=…`.
  */
 const FAILED_COMMAND =
-  /\b(Command(?: failed(?: with (?:exit code -?\d+|[A-Z]\w*))?| timed out after [\d.]+ milliseconds| was (?:killed|terminated|forcefully terminated|(?:gracefully )?canceled)|'s \S{1,20} was larger than)[^:\n]{0,120}: ).*/s
+  /\b(Command(?: failed(?: with (?:exit code -?\d{1,10}|[A-Z]\w{0,40}))?| timed out after [\d.]{1,20} milliseconds| was (?:killed|terminated|forcefully terminated|(?:gracefully )?canceled)|'s \S{1,20} was larger than)[^:\n]{0,120}: ).*/s
 /** A command line that is passed in place of a program's name is quoted whole. */
-const FAILED_SPAWN = /\b(spawn(?:Sync)? )(?=\S+ .+ E[A-Z0-9]{3,}\b).+( E[A-Z0-9]{3,}\b)/s
+const FAILED_SPAWN = /\bspawn(?:Sync)? /
+const SYSTEM_CODE = / E[A-Z0-9]{3,20}\b/g
 /** In prose, the word is followed by one of these. */
 const BEARER_VALUE =
   /\b(Bearer(?:\s|\\[nrt]|%20)+["'`]?)(?!(?:tokens?|auth\w*|scheme|headers?|prefix|credentials?|undefined|null)(?![\w=~+/-]|\.\w)|realm=|error=|[<…])[^\s"'`]+/gi
 
 export function measuredError(text: string, charactersMax: number): string {
-  const read = text
-    .slice(0, READ_CHARACTERS_MAX)
-    .replace(FAILED_COMMAND, `$1${BLANK}`)
-    .replace(FAILED_SPAWN, `$1${BLANK}$2`)
-    .replace(BEARER_VALUE, `$1${BLANK}`)
+  const start = text.slice(0, READ_CHARACTERS_MAX).replace(FAILED_COMMAND, `$1${BLANK}`)
+  const read = withoutSpawned(start).replace(BEARER_VALUE, `$1${BLANK}`)
   return copiedText(withoutQuotedValues(withoutRequests(read)), charactersMax)
+}
+
+/** The command ends at the last error code. A program's name alone stays. */
+function withoutSpawned(text: string): string {
+  const spawn = FAILED_SPAWN.exec(text)
+  if (spawn === null) return text
+  const start = spawn.index + spawn[0].length
+  const end = [...text.matchAll(SYSTEM_CODE)].at(-1)?.index ?? start
+  return text.slice(start, end).includes(' ')
+    ? text.slice(0, start) + BLANK + text.slice(end)
+    : text
 }
 
 function withoutRequests(text: string): string {
