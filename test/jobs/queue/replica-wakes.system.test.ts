@@ -28,13 +28,18 @@ describe.runIf(isPostgresNeeded)('linked replicas', () => {
   beforeAll(async () => {
     server = await createPostgresServer()
     await server.start()
-    const start = async () => {
-      const settings = { host: '127.0.0.1', port: 0, logLevel: 'ERROR' } as const
-      const node = await createNode({ ...settings, databaseUrl: server.url })
+    const start = async (name: string) => {
+      const settings = { name, host: '127.0.0.1', port: 0, logLevel: 'ERROR' } as const
+      // A new node has only two connections for its work, and the locked polls may take both.
+      const node = await createNode({
+        ...settings,
+        databaseUrl: server.url,
+        databaseConnectionsMax: 10,
+      })
       await node.start()
       return node
     }
-    nodes = [await start(), await start()]
+    nodes = [await start('ada'), await start('bob')]
   })
   afterAll(async () => {
     for (const node of nodes) await node.stop()
@@ -63,8 +68,9 @@ describe.runIf(isPostgresNeeded)('linked replicas', () => {
     await expect.poll(countNotifications, { timeout: 60_000 }).toBe(0)
     const locker = await session()
     await locker.query('BEGIN; LOCK mpreg.schedule')
-    const blocked =
-      "SELECT FROM pg_locks WHERE NOT granted AND relation = 'mpreg.schedule'::regclass"
+    const blocked = `
+      SELECT DISTINCT application_name FROM pg_locks JOIN pg_stat_activity USING (pid)
+      WHERE NOT granted AND relation = 'mpreg.schedule'::regclass`
     await expect.poll(async () => (await admin.query(blocked)).rows.length, SOON).toBe(2)
     handled.length = 0
     return { admin, handled, notified }
