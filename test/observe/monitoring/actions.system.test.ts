@@ -43,7 +43,7 @@ const PLACES: Readonly<Record<string, () => Promise<SettingsInput>>> = {
       const server = await createPostgresServer()
       running.push({ stop: () => server.dispose() })
       await server.start()
-      return { persistenceConfig: { mode: 'postgres', postgresUrl: server.url, dataDir: folder() } }
+      return { persistenceConfig: { mode: 'postgres', postgresUrl: server.url } }
     },
   }),
 }

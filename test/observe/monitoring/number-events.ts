@@ -10,7 +10,6 @@ import { bridgedTo, waitUntil } from '../../../src/testing.ts'
 import { freePorts } from '../../../src/tools/testing/free-ports.ts'
 import { openSession, type WireSession } from '../../core/interop/wire-session.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
-import { stopNow } from '../../support/stop-now.ts'
 
 export interface Scene {
   /** The node whose numbers are checked. */
@@ -316,14 +315,14 @@ export async function createScene(): Promise<Scene> {
         node.node.register('one.more', () => null)
       },
       async 'peer leaves'() {
-        await stopNow(peer('d'))
+        await peer('d').stop()
         await waitUntil('it is gone', () => node.node.listPeers().length === 2)
       },
     },
     async stop() {
       for (const stop of stops) await stop()
       await client.close()
-      await Promise.all([...peers.values(), node].map((each) => stopNow(each)))
+      await Promise.all([...peers.values(), node].map((each) => each.stop()))
     },
   }
 
