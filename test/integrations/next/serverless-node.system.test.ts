@@ -1,4 +1,5 @@
 /** The node of a serverless application, in the test's own process and without freezes. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getRequestListener } from '@hono/node-server'
 import { tool } from 'ai'
@@ -18,6 +19,7 @@ import { startMonitored } from '../../support/monitored-node.ts'
 import { memoryStore, openPage, textsOf } from '../ai/chat-site.ts'
 import { NEVER, type Reply, startProvider } from '../ai/mock-provider.ts'
 import { APIS, type Api } from '../ai/wire-formats.ts'
+import { useNewNextProcess } from './new-process.ts'
 
 describe.runIf(isPostgresNeeded)('a serverless node', () => {
   const database = useDatabase()
@@ -25,7 +27,7 @@ describe.runIf(isPostgresNeeded)('a serverless node', () => {
   function deploy(setup: NextNodeOptions['setup'], forMs = 60_000) {
     const clusterId = newName()
     const tasks: (() => Promise<unknown>)[] = []
-    Reflect.deleteProperty(globalThis, Symbol.for('mpreg.next-node.serverless'))
+    useNewNextProcess()
     const mpreg = createNextNode({
       databaseUrl: database.url,
       settings: { clusterId, detectDependencies: false },

@@ -1,6 +1,7 @@
 /**
  * Events with real storages: generated streams, transactions, stops, and workers without a node.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import * as mpreg from '../../../src/index.ts'
@@ -8,6 +9,7 @@ import { createNextNode } from '../../../src/next.ts'
 import { lifecycleOf } from '../../../src/node/app/lifecycle/hosted-node.ts'
 import { connect } from '../../../src/postgres.ts'
 import { startOtlpSink } from '../../cluster/fabric/otlp-sink.ts'
+import { useNewNextProcess } from '../../integrations/next/new-process.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { inSqlite as sqliteSettings, startNode } from '../../support/nodes.ts'
 import { inTransaction, newName, poolOf, useDatabase } from '../database-client/database.ts'
@@ -213,7 +215,7 @@ describe.runIf(isPostgresNeeded)('events in PostgreSQL', () => {
   it('start their runs after the request of a serverless application', async () => {
     const { clusterId, databaseUrl } = newCluster()
     const tasks: (() => Promise<unknown>)[] = []
-    Reflect.deleteProperty(globalThis, Symbol.for('mpreg.next-node.serverless'))
+    useNewNextProcess()
     const node = await createNextNode({
       databaseUrl,
       settings: { clusterId, detectDependencies: false },

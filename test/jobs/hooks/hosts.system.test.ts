@@ -13,6 +13,7 @@ import * as postgres from '../../../src/postgres.ts'
 import { startSite, textsOf } from '../../integrations/ai/chat-site.ts'
 import { startProvider } from '../../integrations/ai/mock-provider.ts'
 import { APIS, type Api } from '../../integrations/ai/wire-formats.ts'
+import { useNewNextProcess } from '../../integrations/next/new-process.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { newName, startNode, useDatabase } from '../database-client/database.ts'
 import { ACME, failing, forever, QUIET, record } from './hooked-world.ts'
@@ -91,6 +92,7 @@ describe.runIf(isPostgresNeeded)('a hook', () => {
     const tasks: (() => Promise<unknown>)[] = []
     const after = (task: () => Promise<unknown>) => void tasks.push(task)
     let lines: string[] = []
+    useNewNextProcess()
     const mpreg = createNextNode({
       databaseUrl: database.url,
       settings: { clusterId: newName(), port: 0, monitoringEnabled: false, logLevel: 'ERROR' },

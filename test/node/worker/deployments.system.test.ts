@@ -1,10 +1,12 @@
 /** Several deployments of a worker share one database. Each instance lives in this process. */
+
 import { setImmediate as turn } from 'node:timers/promises'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { TriggerOptions } from '../../../src/jobs/workflows/event-api.ts'
 import { createNextNode } from '../../../src/next.ts'
 import { WorkerSession } from '../../../src/node/worker/worker-session.ts'
 import { connect, type DatabaseWorkerOptions } from '../../../src/postgres.ts'
+import { useNewNextProcess } from '../../integrations/next/new-process.ts'
 import { poolOf, startNode, useDatabase } from '../../jobs/database-client/database.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 import { ageDeployments } from './age-deployments.ts'
@@ -242,7 +244,7 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
     const { crons, databaseUrl, instance } = await project()
     for (const id of ['1', '2']) await (await instance(id, [])).work(SCHEDULER)
     async function start(deployment: DatabaseWorkerOptions['deployment']) {
-      Reflect.deleteProperty(globalThis, Symbol.for('mpreg.next-node.serverless'))
+      useNewNextProcess()
       const mpreg = createNextNode({
         databaseUrl,
         serverless: { after() {}, secret: 'unused', forMs: 60_000, deployment },
@@ -253,9 +255,6 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
         },
       })
       const node = await mpreg.node()
-      onTestFinished(() => {
-        Reflect.deleteProperty(globalThis, Symbol.for('mpreg.next-node.serverless'))
-      })
       return { node, [Symbol.asyncDispose]: () => node.stop() }
     }
     const ofUser = ['welcome', 'ada', { cron: '0 9 1 1 *' }] as const
