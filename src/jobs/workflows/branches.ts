@@ -174,9 +174,8 @@ export class Group implements Member {
   }
 
   start(): Promise<unknown> {
-    const { defines, parent } = this.#init
+    const { defines, isShield, parent } = this.#init
     parent.members.add(this)
-    this.#settled.promise.catch(() => {})
     for (const [at, [name, define]] of defines.entries()) {
       const branch = this.#branches[at] as Branch
       const end = (ending: Ending): void => {
@@ -190,6 +189,8 @@ export class Group implements Member {
         {
           onValue: (result) => end({ result }),
           onError: (error) => end({ error }),
+          // The run waits for a shield, so that cannot lose a race around it.
+          resolveRace: isShield ? undefined : this.#settled.resolve,
         },
       )
       this.#leaveBranches.push(leave)
@@ -205,7 +206,9 @@ export class Group implements Member {
   /** An error in the cleanup of a loser is not dropped: it counts more than the winner's result. */
   settle(): void {
     const { isShield, parent } = this.#init
-    const { reject, resolve } = this.#settled
+    const { promise, reject, resolve } = this.#settled
+    // An earlier handler would hide from the probe of a wait who awaits the group.
+    promise.catch(() => {})
     parent.members.delete(this)
     for (const leave of this.#leaveBranches) leave()
     for (const branch of this.#branches) {

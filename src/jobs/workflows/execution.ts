@@ -125,10 +125,7 @@ export class Execution implements StepHost {
   begin(step: OpenStep): Promise<unknown> {
     if (step.branch.isClosed) return this.#refused(step.branch)
     const earlier = this.#names.earlier(step)
-    if (earlier !== undefined && this.#agenda.has(earlier)) {
-      earlier.outer = step.outer
-      return earlier.outcome
-    }
+    if (earlier !== undefined && this.#agenda.has(earlier)) return earlier.askAgain(step.outer)
     const problem = this.#names.take(step, earlier)
     if (problem !== undefined) {
       this.halt(problem)
@@ -186,7 +183,7 @@ export class Execution implements StepHost {
         const state = this.#state
         if (state.is === 'ending' && agenda.size === 0 && this.#groups.size === 0)
           return await this.#verdictAfter(state)
-        const limitMs = Math.min(this.#haltIfStuck(), this.#haltIfStopping())
+        const limitMs = Math.min(this.#haltIfStuck(), this.#haltIfStopping(), this.waits.probeMs)
         if (this.hasHalted || !(await this.#idling.wait(agenda, limitMs))) continue
         this.fit.warnOfReplacedStep(false)
         return 'suspended'

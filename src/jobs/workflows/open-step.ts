@@ -198,6 +198,12 @@ export abstract class OpenStep implements Member {
     return this.#settled.promise
   }
 
+  /** Returns the promise for a later attempt of the outer step, which finds this one open. */
+  askAgain(outer: Outer | undefined): Promise<unknown> {
+    this.outer = outer
+    return this.#settled.promise
+  }
+
   /** @param waiting The step's latest record, if there is one. */
   abstract nextMove(waiting: StepRecord | undefined): StepMove
 

@@ -1,5 +1,8 @@
 /** The open waits of one execution, in the order in which they get the signals of each name. */
 
+/** The work of a step can await a lost wait again after any I/O, and nothing announces that. */
+const INNER_PROBE_MS = 100
+
 /** The members of `WaitStep` that are needed here. */
 interface Wait {
   readonly signalNames: readonly string[]
@@ -8,6 +11,7 @@ interface Wait {
   /** Whether the function awaited it once, and no longer seems to. */
   readonly seemsLeft: boolean
   readonly hasUnusedSignal: boolean
+  readonly isInsideAttempt: boolean
   probe(): Promise<void>
 }
 
@@ -17,6 +21,13 @@ export class OpenWaits<W extends Wait> {
   #new: W[] = []
   /** The waits that their latest probe has found lost. They keep this set up to date. */
   readonly lost = new Set<W>()
+
+  /** After how many milliseconds {@link probe} is due, even if nothing else happens. */
+  get probeMs(): number {
+    for (const wait of this.lost)
+      if (wait.isInsideAttempt && wait.hasUnusedSignal) return INNER_PROBE_MS
+    return Number.POSITIVE_INFINITY
+  }
 
   has(name: string): boolean {
     return this.#lines.has(name)

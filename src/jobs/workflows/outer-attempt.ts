@@ -36,6 +36,11 @@ export class OuterAttempt implements RejectionOwner {
     this.heldLimits = heldLimits
   }
 
+  /** Work without inner steps has no waits, so it keeps the native races. */
+  get followsRaces(): boolean {
+    return this.#aborted !== undefined
+  }
+
   /**
    * The work may leave promises behind, and its result must count although one of them fails. So
    * they are the application's only once the outcome of the attempt has been stored.
@@ -76,8 +81,16 @@ export class OuterAttempt implements RejectionOwner {
         run: store.message.messageId,
         step: this.step.name,
       })
-    const promise = signal.aborted ? this.#aborted : Promise.race([this.#aborted, begin()])
-    promise.catch(() => {})
+    if (signal.aborted) return this.#aborted
+    const { promise, reject, resolve } = Promise.withResolvers()
+    function fail(error: unknown): void {
+      // An earlier handler would hide from the probe of a wait who awaits it.
+      promise.catch(() => {})
+      reject(error)
+    }
+    const begun = begin()
+    this.#aborted.catch(fail)
+    begun.then(resolve, fail)
     return promise
   }
 }

@@ -18,6 +18,7 @@ import { isCancellation, StepFailedError } from './workflow-errors.ts'
 
 /** The function of a run, or an attempt of one of its steps. */
 export interface RejectionOwner {
+  readonly followsRaces: boolean
   /** Returns false if the work is over, so that the rejection is the application's. */
   unhandled(promise: Promise<unknown>, reason: unknown): boolean
   handled?(promise: Promise<unknown>): void
@@ -39,7 +40,6 @@ interface Owners {
 export class RunLink implements WorkLink {
   /** Whether the work was stopped before its end. It might still have handled its rejections. */
   isCutOff = false
-  followsRaces = false
   readonly #owners: Owners
 
   constructor(owners: Owners) {
@@ -48,6 +48,10 @@ export class RunLink implements WorkLink {
 
   get owner(): RejectionOwner | undefined {
     return this.#owners.byLink?.get(this)
+  }
+
+  get followsRaces(): boolean {
+    return this.owner?.followsRaces === true
   }
 
   unhandled(promise: Promise<unknown>, reason: unknown): boolean {
@@ -64,6 +68,7 @@ export class RunLink implements WorkLink {
 }
 
 export class RunRejections implements RejectionOwner {
+  readonly followsRaces = true
   readonly #deps: RejectionDeps
   readonly #owners: Owners
   readonly #ofFunction: RunLink
@@ -77,7 +82,6 @@ export class RunRejections implements RejectionOwner {
     this.#deps = deps
     this.#owners = { byLink: new WeakMap(), runId, report: deps.report }
     this.#ofFunction = this.#link(this)
-    this.#ofFunction.followsRaces = true
   }
 
   runFunction(work: () => void): void {

@@ -95,6 +95,16 @@ export class WaitStep extends OpenStep {
     return this.#probe.promise
   }
 
+  override askAgain(outer: StepInit['outer']): Promise<unknown> {
+    const outcome = super.askAgain(outer)
+    if (this.#probe === undefined) return outcome
+    this.#probe.end()
+    this.#probe = new AwaitProbe(outcome)
+    this.#lostAtSignals = undefined
+    if (this.#init.waits.lost.delete(this)) this.host.reconsider(this)
+    return this.#probe.promise
+  }
+
   /** Notes whether the function awaits the step. Call it only while the function is idle. */
   async probe(): Promise<void> {
     const { waits } = this.#init
@@ -102,8 +112,7 @@ export class WaitStep extends OpenStep {
     const state = (await probe?.state()) ?? 'awaited'
     this.#isAwaited = state === 'awaited'
     this.#wasAwaited ||= this.#isAwaited
-    // The next attempt of an outer step asks for this one again, and needs its outcome.
-    if (probe !== undefined && state === 'lost' && this.outer === undefined) {
+    if (probe !== undefined && state === 'lost') {
       this.#lostAtSignals = this.host.store.history.signalCount
       if (waits.lost.has(this)) return
       waits.lost.add(this)

@@ -28,6 +28,17 @@ const RACES: [string, Race][] = [
       Promise.race([Promise.any([wait(), run.sleep('never', DAY_MS)]), run.sleep('due', 500)]),
   ],
   ['run.race', (run, wait) => run.race({ wait, due: (run) => run.sleep('due', 500) })],
+  [
+    'several races',
+    async (run, wait) => {
+      const paid = wait()
+      for (const day of [1, 2, 3]) await Promise.race([paid, run.sleep(`day ${day}`, 150)])
+    },
+  ],
+  [
+    'a race around its run.race',
+    (run, wait) => Promise.race([run.race({ wait }), run.sleep('due', 500)]),
+  ],
 ]
 
 /** Pays after the race and during the rest that follows it. Another worker may then take over. */
@@ -80,6 +91,103 @@ describe('a wait that has lost a race', () => {
       return Promise.race([paid, run.sleep('last', 500)])
     })
     expect(result).toBe(49)
+  })
+
+  it.each(WAITS)('wins a later race during which its signal comes, %s', async (_, wait) => {
+    const { result } = await paidLate(async (run) => {
+      const paid = wait(run)
+      for (let day = 1; ; day++)
+        if (await Promise.race([paid, run.sleep(`day ${day}`, 400)]))
+          return [day, (await again(run)) ?? 'none']
+    })
+    expect(result).toEqual([3, 'none'])
+  })
+
+  it('does not win a race against an earlier member by having settled just before', async () => {
+    const { result } = await paidLate(async (run) => {
+      const paid = direct(run)
+      const tagged = paid.then(() => 'paid')
+      await Promise.race([tagged, run.sleep('due', 500)])
+      await paid
+      return Promise.race(['earlier', tagged])
+    })
+    expect(result).toBe('earlier')
+  })
+
+  it('leaves the signal if it was begun through the argument of a run.race that has lost', async () => {
+    const { result } = await paidLate(async (run) => {
+      const answer = run.race({ direct, refused: (run) => run.waitFor('refused') })
+      await Promise.race([answer, run.sleep('due', 500)])
+      await run.sleep('rest', 5_000)
+      return again(run)
+    })
+    expect(result).toBe(49)
+  })
+
+  it('goes on in a shield that has lost, because the run waits for that', async () => {
+    const seen: unknown[] = []
+    await paidLate(async (run) => {
+      const shielded = run.shield(async (run) => seen.push(await direct(run)))
+      await Promise.race([shielded, run.sleep('due', 500)])
+    })
+    expect(seen).toEqual([49])
+  })
+
+  describe.each(WAITS)('inside a step, %s,', (_, wait) => {
+    const race = (run: RunContext) => Promise.race([wait(run), run.sleep('due', 500)])
+    const later = (run: RunContext) => run.sleep('rest', 5_000).then(() => again(run))
+
+    it('leaves the signal to a wait after that step', async () => {
+      const define: Define = (run) => run.step('ask', () => race(run)).then(() => later(run))
+      expect(await paidLate(define)).toMatchObject({ result: 49, warnings: [] })
+    })
+
+    it.each([0, 1])('leaves it to a wait in that step, after %i retries', async (retries) => {
+      const { result } = await paidLate((run) =>
+        run.step(
+          'ask',
+          async ({ attempt }) => {
+            await race(run)
+            if (attempt <= retries) throw new Error('busy')
+            return later(run)
+          },
+          { retries, retryDelayMs: 10 },
+        ),
+      )
+      expect(result).toBe(49)
+    })
+
+    it('gets the signal if the work awaits it again after I/O, beside another step', async () => {
+      const { fabric, node, pause, start } = await setUp()
+      node.workflow('invoice', (run) => {
+        void run.step('other', () => pause(60_000))
+        return run.step('ask', async () => {
+          const paid = wait(run)
+          await Promise.race([paid, run.sleep('due', 500)])
+          await pause(2_000)
+          return paid
+        })
+      })
+      const run = await start('invoice')
+      await fabric.advance(1_000)
+      await fabric.settle(run.signal('paid', 49))
+      expect(await fabric.settle(run.result(), 10_000)).toBe(49)
+    })
+
+    it('gets the signal if the next attempt awaits it', async () => {
+      const { result } = await paidLate((run) =>
+        run.step(
+          'ask',
+          async ({ attempt }) => {
+            if (attempt > 1) return wait(run)
+            await race(run)
+            throw new Error('busy')
+          },
+          { retries: 1, retryDelayMs: 2_000 },
+        ),
+      )
+      expect(result).toBe(49)
+    })
   })
 
   it('times out once a later wait has taken its signal', async () => {

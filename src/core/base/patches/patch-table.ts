@@ -159,7 +159,7 @@ export const PATCHES = {
   races: {
     group: 'work',
     replaces: ['Promise.{race,any}'],
-    also: 'It is a part of `rejections`. Only the function of a workflow gets the replacements, which give the same results.',
+    also: 'It is a part of `rejections`. Only the function of a workflow, and a step that has inner steps, get the replacements, which give the same results.',
     without: 'A `waitFor` that has lost such a race can use up a signal.',
   },
   'bun-rejections': {
