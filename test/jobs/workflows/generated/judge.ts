@@ -138,10 +138,7 @@ export class Judge {
     const { cancelledMs = Number.NaN, retriedMs = Number.POSITIVE_INFINITY } = seen
     const reset = records.filter((record) => this.#isReset(record)).map(({ name }) => name)
     const notes = records.flatMap(({ note }) => note ?? [])
-    // An inner step that was cancelled before its end begins anew if its outer step is repeated.
-    const cutShort = records.filter((one) => one.is_cancelled && one.inside !== undefined)
-    const mayBeginAnew = (step: string) =>
-      notes.includes('interrupted') && cutShort.some(({ name }) => name === step)
+    const repeats = new Map<string, number>()
     for (const [step, ids] of jobs)
       if (ids.size > 1) throw new Violation('job submitted twice', step)
     for (const [at, one] of attempts.entries()) {
@@ -150,8 +147,11 @@ export class Judge {
         throw new Violation('step after cancel', step)
       if (!mayHaveLost(one)) checkCheckpoint(one, attempts)
       if (reset.includes(step)) continue
-      const isStored = startedMs > (storedMs.get(`${step} ${attempt}`) ?? Number.NaN) + TRUSTED_MS
-      if (isStored && !mayBeginAnew(step)) throw new Violation('stored step ran again', step)
+      const key = `${step} ${attempt}`
+      if (startedMs > (storedMs.get(key) ?? Number.NaN) + TRUSTED_MS)
+        repeats.set(key, (repeats.get(key) ?? 0) + 1)
+      if ((repeats.get(key) ?? 0) > repeatsAllowed(records, one))
+        throw new Violation('stored step ran again', step)
       for (const earlier of attempts.slice(0, at).filter((other) => other.step === step)) {
         const isBusy =
           !earlier.isWaiting && (earlier.endedMs ?? Number.POSITIVE_INFINITY) > startedMs
@@ -251,6 +251,22 @@ export class Judge {
       wanted.includes(name) && !this.#used.has(place) ? place : [],
     )
   }
+}
+
+/**
+ * An inner step that was cancelled between its attempts begins anew with its outer step. So an
+ * attempt that had failed before may run once more for each delivery that is lost afterwards.
+ */
+function repeatsAllowed(records: readonly StepRecord[], { attempt, step }: Attempt): number {
+  const isOwn = ({ name }: StepRecord) => name === step.toWellFormed()
+  const failedAt = records.findIndex(
+    (one) => isOwn(one) && one.attempt === attempt && one.error !== undefined,
+  )
+  const cancelledAt = records.findIndex(
+    (one, at) => at >= failedAt && isOwn(one) && one.is_cancelled && one.inside !== undefined,
+  )
+  if (failedAt === -1 || cancelledAt === -1) return 0
+  return records.slice(cancelledAt).filter(({ note }) => note === 'interrupted').length
 }
 
 /** The values of checkpoints grow, so an attempt must not begin with one below a stored one. */
