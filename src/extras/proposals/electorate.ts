@@ -5,7 +5,7 @@
 import type { Clock } from '../../core/base/index.ts'
 
 /** Crashed nodes that return under other addresses must not rule out a majority for ever. */
-const REMEMBERED_MS = 86_400_000
+export const REMEMBERED_MS = 86_400_000
 
 export class Electorate {
   readonly #clock: Clock
@@ -22,8 +22,8 @@ export class Electorate {
     this.#hasResigned = hasResigned
   }
 
-  /** Call it whenever the nodes that can vote may have changed. */
-  note(voters: ReadonlySet<string>): void {
+  /** Returns the number of nodes. Call it whenever those that can vote may have changed. */
+  count(voters: ReadonlySet<string>): number {
     const nowMs = this.#clock.monotonic()
     for (const id of this.#present.difference(voters)) this.#missedMs.set(id, nowMs)
     this.#present = voters
@@ -31,10 +31,6 @@ export class Electorate {
     for (const [id, missedMs] of this.#missedMs)
       if (voters.has(id) || this.#hasResigned(id) || nowMs - missedMs > REMEMBERED_MS)
         this.#missedMs.delete(id)
-  }
-
-  size(voters: ReadonlySet<string>): number {
-    this.note(voters)
     return voters.size + this.#missedMs.size
   }
 }

@@ -46,6 +46,7 @@ import { type ConflictRule, settle } from './conflicts.ts'
 import type { ProposalWithoutVotes } from './doctor.ts'
 import { Electorate } from './electorate.ts'
 import { explainProposal } from './explain.ts'
+import { FormerSize } from './former-size.ts'
 import {
   type NodeProposals,
   type Proposal,
@@ -83,6 +84,7 @@ interface Watched<T> {
 type Ignored = 'other_cluster' | 'not_its_own' | 'too_large' | 'too_many'
 
 export class RunningProposals implements System<NodeProposals> {
+  readonly #host: SystemHost
   readonly #env: Env
   readonly #clusterId: string
   readonly #seeds: ReadonlySet<string>
@@ -102,6 +104,7 @@ export class RunningProposals implements System<NodeProposals> {
   readonly #endings = new Map<string, (view: ProposalView) => void>()
   readonly #agreed = new AgreedValues()
   readonly #electorate: Electorate
+  readonly #formerSize: FormerSize
 
   readonly #judges = new Set<Watched<ProposalJudge>>()
   readonly #rules = new Set<Watched<ConflictRule>>()
@@ -133,20 +136,28 @@ export class RunningProposals implements System<NodeProposals> {
     list: () => [...this.#ballots.values()].map(viewOf),
   }
 
-  constructor({ env, settings }: SystemHost) {
+  constructor(host: SystemHost) {
+    const { env, settings } = host
+    this.#host = host
     this.#env = env
     this.#clusterId = settings.clusterId
     this.#seeds = new Set([...settings.peers, settings.connect ?? []].flat())
     this.#electorate = new Electorate(env.clock, (id) => this.#hasResigned(id))
     this.#log = env.log.scope('fabric.consensus')
     this.#warnings = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
+    this.#formerSize = new FormerSize(env, this.#log)
+  }
+
+  restore(): Promise<void> | undefined {
+    const keys = this.#host.storage()?.keys
+    return keys && this.#formerSize.restore(keys)
   }
 
   join(fabric: FabricHost): FabricPart {
     this.#fabric = fabric
     this.#stopObserving = fabric.catalog.observe(({ delta }) => {
       for (const { node_id: id } of delta.nodes) this.#inform(id)
-      this.#electorate.note(this.#voters())
+      this.#countNodes()
     })
     return {
       frames: {
@@ -169,12 +180,12 @@ export class RunningProposals implements System<NodeProposals> {
       linked: (nodeId, isUp) => {
         if (isUp) this.#inform(nodeId)
         else this.#informed.delete(nodeId)
-        this.#electorate.note(this.#voters())
+        this.#countNodes()
       },
     }
   }
 
-  stop(): void {
+  stop(): Promise<void> | undefined {
     this.#stopObserving()
     for (const cancel of this.#deadlines.values()) cancel()
     for (const [id, resolve] of this.#endings) {
@@ -182,6 +193,7 @@ export class RunningProposals implements System<NodeProposals> {
       ballot.status = 'timeout'
       resolve(viewOf(ballot))
     }
+    return this.#formerSize.stop()
   }
 
   rows() {
@@ -214,6 +226,10 @@ export class RunningProposals implements System<NodeProposals> {
       throw new ProposalError(`${OPEN_MAX} proposals are open: wait until some have ended`)
     const now = clock.wall()
     const id = this.#newId()
+    const size = Math.max(
+      this.#countNodes(),
+      options.majority === false ? 1 : this.#formerSize.size,
+    )
     const frame: ConsensusProposal = {
       role: 'consensus-proposal',
       proposal_id: id,
@@ -225,7 +241,7 @@ export class RunningProposals implements System<NodeProposals> {
         node_id: nodeId,
         timestamp: now,
       },
-      required_votes: requiredVotes(this.#electorate.size(this.#voters()), options),
+      required_votes: requiredVotes(size, options),
       consensus_deadline: now + timeoutSeconds,
       u: random.ulid(),
       cluster_id: this.#clusterId,
@@ -466,19 +482,27 @@ export class RunningProposals implements System<NodeProposals> {
 
   /**
    * A node that knows no other would be a majority by itself.
-   * @throws {ProposalError} If one of its seeds may lead to the rest of its cluster.
+   * @throws {ProposalError} If it had others before its restart, or one of its seeds may lead to
+   *   them.
    */
   #checkClusterIsKnown(): void {
     const { catalog, links, nodeId } = this.#joined()
     const clusterId = this.#clusterId
-    this.#electorate.note(this.#voters())
+    this.#countNodes()
     if (this.#electorate.hasMetOthers) return
     if (catalog.nodes({ clusterId }).some(({ node_id }) => node_id !== nodeId)) return
     const foreign = links.connected().filter((id) => links.clusterOf(id) !== clusterId)
-    if (this.#seeds.difference(new Set([nodeId])).size > foreign.length)
+    const hasSeedsLeft = this.#seeds.difference(new Set([nodeId])).size > foreign.length
+    if (hasSeedsLeft || this.#formerSize.size > 1)
       throw new ProposalError(
         'this node has not joined its cluster, so it cannot know how many votes are needed: propose again once it has reached its peers, or pass majority: false to let it decide alone',
       )
+  }
+
+  #countNodes(): number {
+    const size = this.#electorate.count(this.#voters())
+    this.#formerSize.note(size)
+    return size
   }
 
   #isGone(id: string): boolean {

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { NodeProposals, ProposalView } from '../../../src/index.ts'
-import { createTestFabric, waitUntil } from '../../../src/testing.ts'
+import { createTestFabric, type TestFabric, waitUntil } from '../../../src/testing.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
 
@@ -198,9 +198,11 @@ describe('a proposal in a cluster that is linked to another cluster', () => {
 })
 
 describe('a proposal with default options', () => {
-  async function threeNodes() {
-    const settings = { enableProposals: true }
-    const fabric = await createTestFabric({ nodes: 3, seed: 1, settings })
+  async function threeNodes({ monitored = false } = {}) {
+    // Only a monitored fabric has simulated disks.
+    const storage = monitored ? ({ persistenceConfig: { mode: 'memory' } } as const) : {}
+    const settings = { enableProposals: true, ...storage }
+    const fabric = await createTestFabric({ nodes: 3, seed: 1, settings, monitored })
     onTestFinished(() => fabric.close())
     await fabric.advance(5_000)
     const proposals = (index: number) => fabric.node(index).proposals as NodeProposals
@@ -240,6 +242,49 @@ describe('a proposal with default options', () => {
     expect(() => proposals.propose('quota', 900)).toThrow('has not joined its cluster')
     expect(proposals.list()).toEqual([])
     expect(await outcome()).not.toBe('committed')
+  })
+
+  describe('on a restarted node that has a storage and no seeds', () => {
+    async function restarted(before: (fabric: TestFabric) => Promise<unknown>) {
+      const { fabric, outcome } = await threeNodes({ monitored: true })
+      await before(fabric)
+      async function start(): Promise<void> {
+        await fabric.start(0)
+        fabric.node(0).proposals?.judge('quota', () => true)
+        await fabric.advance(5_000)
+      }
+      return { fabric, outcome, start }
+    }
+    function cutOff(fabric: TestFabric, others: readonly number[]): void {
+      for (const other of others) {
+        fabric.cut(0, other)
+        fabric.cut(other, 0)
+      }
+    }
+
+    it.each<[string, (fabric: TestFabric) => Promise<unknown>]>([
+      ['a crash', async (fabric) => fabric.crash(0)],
+      ['a stop', (fabric) => fabric.stop(0)],
+    ])('is not committed after %s while the node is cut off', async (_, end) => {
+      const { fabric, outcome, start } = await restarted(end)
+      cutOff(fabric, [1, 2])
+      for (let restarts = 0; restarts < 2; restarts++) {
+        await start()
+        // A node that still lists the others from its storage waits for their votes.
+        expect(await outcome().catch(({ code }) => code)).toMatch(/^(proposal_refused|timeout)$/)
+        fabric.crash(0)
+      }
+    })
+
+    it('is committed if the others had left', async () => {
+      const { outcome, start } = await restarted(async (fabric) => {
+        for (const other of [1, 2]) await fabric.settle(fabric.node(other).stop())
+        await fabric.advance(60_000)
+        fabric.crash(0)
+      })
+      await start()
+      expect(await outcome()).toBe('committed')
+    })
   })
 
   it('needs no vote of the nodes that have left', async () => {
