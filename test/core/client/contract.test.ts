@@ -54,6 +54,8 @@ describe.each(Object.entries(ORDERS))('a contract written with %s', (_, schema) 
       ['payload', client.send('invoices', BAD)],
       ['payload', fabric.node(0).send('invoices', BAD)],
       ['payload', fabric.node(1).submit('invoices', BAD)],
+      ['payload', fabric.node(0).queues.sendAnywhere('invoices', BAD)],
+      ['payload', fabric.node(0).queues.sendToClusters('invoices', BAD)],
       ['payload', client.publish('orders.new', BAD)],
     ] as const
     const errors = await fabric.settle(Promise.all(refused.map(([, sent]) => failure(sent))))
@@ -73,8 +75,11 @@ describe.each(Object.entries(ORDERS))('a contract written with %s', (_, schema) 
     using fabric = await createTestFabric({ nodes: 1, seed: 1, settings, contract })
     const node = fabric.node(0)
     await addQueue(node, 'invoices', { maxRetries: 1 })
-    // The messages are sent by an application that does not use the contract.
-    for (const payload of [BAD, GOOD]) await node.queues.sendAnywhere('invoices', payload)
+    // The messages are sent as an application does that does not use the contract.
+    for (const payload of [BAD, GOOD]) {
+      const kwargs = { queue_name: 'invoices', payload }
+      await fabric.settle(node.untyped.callWith({ kwargs }, 'queue_send'))
+    }
     node.consume('invoices', () => node.call('count', BAD), { onError: () => {} })
     node.register('count', () => 0)
     await fabric.advance(1_000)

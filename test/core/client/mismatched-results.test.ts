@@ -99,3 +99,43 @@ describe.each(Object.entries(SCHEMAS))('with %s', (_, schema) => {
       expect(await seen(call())).toMatch(/^(?!.*hunter2).*does not fit the contract/s)
   })
 })
+
+describe.each([false, true])('the list of the parts of a generator (rich: %s)', (richValues) => {
+  it('must fit as a whole', async () => {
+    const params = [z.number()] as const
+    const returns = z.array(user).min(1).max(2)
+    const functions = {
+      users: { params, returns },
+      rows: { params, returns, yields: z.looseObject({}) },
+      texts: { params, returns },
+      each: { params, returns: v.object({ name: v.string() }) },
+      batches: { params, returns },
+      days: { params, returns: z.array(richValues ? z.date() : z.string()) },
+    }
+    const contract = defineContract({ functions, richValues })
+    using fabric = await createTestFabric({ nodes: 1, seed: 1, contract })
+    const node = fabric.node(0).untyped
+    const parts = {
+      users: ROW,
+      rows: ROW,
+      texts: ROW.hash,
+      each: ROW,
+      batches: [ROW],
+      days: new Date(0),
+    }
+    for (const [fun, part] of Object.entries(parts))
+      node.register(fun, function* (count: number) {
+        yield* Array(count).fill(part)
+      })
+    const call = (fun: string, count: number) => fabric.settle(node.call(fun, count))
+    for (const fun of ['users', 'rows']) {
+      for (const count of [0, 3]) await expect(call(fun, count)).rejects.toThrow('does not fit')
+      expect(await call(fun, 2)).toEqual([{ name: 'Ada' }, { name: 'Ada' }])
+    }
+    await expect(call('texts', 1)).rejects.toThrow(/^(?!.*hunter2).*does not fit/)
+    // In these two, `returns` describes one part.
+    for (const count of [0, 3]) expect(await call('each', count)).toHaveLength(count)
+    expect(await call('batches', 3)).toEqual(Array(3).fill([{ name: 'Ada' }]))
+    expect(await call('days', 1)).toEqual([richValues ? parts.days : parts.days.toJSON()])
+  })
+})

@@ -191,18 +191,6 @@ export class ContractChecks {
   }
 
   /**
-   * Strips the payload of a message without refusing one that does not fit. Returns a promise only
-   * if the schema is asynchronous.
-   */
-  stripMessage(queue: string, payload: unknown): unknown {
-    const schema = this.#tables.queues.get(queue)?.payload
-    if (schema === undefined) return payload
-    const { encode } = this.#form
-    const outcome = strip(schema, payload, this.#form)
-    return isThenable(outcome) ? outcome.then((done) => encode(done.value)) : encode(outcome.value)
-  }
-
-  /**
    * Returns whether the contract takes care of values that JSON would change. Without rich values
    * it does so for events and messages, whose JSON form it validates before they are sent.
    */

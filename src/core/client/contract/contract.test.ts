@@ -57,11 +57,9 @@ describe('a contract', () => {
       checks.sending('plain', EXTRA, same),
       checks.sending('jobs', EXTRA, same),
       checks.publishing('a.b', EXTRA, same),
-      checks.stripMessage('plain', EXTRA),
-    ]).toEqual(Array(4).fill({ id: 1 }))
+    ]).toEqual(Array(3).fill({ id: 1 }))
     expect(checks.publishing('a.text', 'exact', same)).toBe('exact')
     expect(checks.sending('other', EXTRA, same)).toBe(EXTRA)
-    expect(checks.stripMessage('other', EXTRA)).toBe(EXTRA)
     expect(() => checks.sending('plain', {}, same)).toThrow('invalid message for queue plain')
   })
 

@@ -1,11 +1,12 @@
 /** Checks the partial results of a function before they leave. Pages do not bundle this file. */
 import { InOrder, type SchemaVerdict, type StandardSchema } from '../../base/index.ts'
-import { copyValue } from '../../wire/browser.ts'
+import { copyValue, type RawJson } from '../../wire/browser.ts'
+import { ResultSchemaError } from '../errors.ts'
 import { checkInOrder } from './check-in-order.ts'
 import type { FunctionResults } from './checks.ts'
 import { checkedResult } from './results.ts'
 import { strip, then } from './strip.ts'
-import type { ValueForm } from './value-forms.ts'
+import { PLAIN_JSON, type ValueForm } from './value-forms.ts'
 
 type Report = (part: unknown) => Promise<void>
 
@@ -37,6 +38,35 @@ export function reportingParts(results: FunctionResults, report: Report): Report
   }
 }
 
+/**
+ * Returns the list of a generator's encoded parts as it leaves. It must fit `returns`, unless that
+ * schema stands in for `yields` and describes a single part.
+ * @throws {ResultSchemaError} If the list does not fit.
+ */
+export async function leavingList(
+  results: FunctionResults,
+  list: readonly RawJson[],
+): Promise<unknown> {
+  const { form, returns, yields } = results
+  if (returns === undefined) return list
+  const parts = () => list.map((part) => form.decode(part.parse()))
+  try {
+    return await results.strip(form === PLAIN_JSON ? list : parts())
+  } catch (error) {
+    const mayDescribePart = error instanceof ResultSchemaError && yields === undefined
+    if (mayDescribePart && (await describesPart(returns, parts()))) return list
+    throw error
+  }
+}
+
+async function describesPart(schema: StandardSchema, parts: readonly unknown[]): Promise<boolean> {
+  const validate = (input: unknown) => schema['~standard'].validate(input)
+  for (const part of parts) if ((await validate(part)).issues === undefined) return true
+  if (parts.length > 0) return false
+  const probe = await validate([NO_ITEM])
+  return probe.issues !== undefined && !refusesItem(probe)
+}
+
 function asResultOrItem(
   schema: StandardSchema,
   part: unknown,
@@ -65,5 +95,7 @@ function asResultOrItem(
 }
 
 function refusesItem({ issues = [] }: SchemaVerdict): boolean {
-  return issues.some(({ path }) => path !== undefined && path.length > 0)
+  return issues.some(
+    ({ path: [first] = [] }) => (typeof first === 'object' ? first.key : first) === 0,
+  )
 }

@@ -1,7 +1,7 @@
 /** Applies a contract to the arguments and results of the application's functions. */
 import { isThenable } from '../../../core/base/index.ts'
 import type { ContractChecks } from '../../../core/client/contract/checks.ts'
-import { leavingPart, reportingParts } from '../../../core/client/contract/parts.ts'
+import { leavingList, leavingPart, reportingParts } from '../../../core/client/contract/parts.ts'
 import type { ValueForm } from '../../../core/client/contract/value-forms.ts'
 import type { ValueWarnings } from '../../../core/client/value-warnings.ts'
 import {
@@ -10,6 +10,7 @@ import {
   type RegisteredFunction,
   RunningCall,
 } from '../../../core/rpc/index.ts'
+import type { RawJson } from '../../../core/wire/index.ts'
 
 /**
  * Checks results against the contract, removes the fields that it strips, and encodes rich values.
@@ -31,7 +32,11 @@ export function withOutgoingResults(
       const checked: EncodingCall = Object.assign(call, { stripPart })
       const result = fn.invoke(args, checked)
       if (!isThenable(result)) return results.strip(result)
-      return result.then((value) => (checked.hasOnlyParts ? value : results.strip(value)))
+      return result.then((value) => {
+        if (!checked.hasOnlyParts) return results.strip(value)
+        // A caller that is streaming gets no list.
+        return value && leavingList(results, value as RawJson[])
+      })
     },
   }
 }

@@ -1,7 +1,6 @@
 /**
  * Builds `node.queues`: the node's own queues, the queues of other nodes, and the client's methods.
  */
-import { isThenable } from '../../../core/base/index.ts'
 import { copyValue, type QueueEntry } from '../../../core/wire/index.ts'
 import type { QueueManagement } from '../../../jobs/client/management-api.ts'
 import type {
@@ -65,8 +64,8 @@ export interface NodeQueues extends Pick<QueueManagement, SharedMethod> {
   close(): void
   /**
    * Sends a message to a queue on any node. Resolves when that node has the message, or with the
-   * reason why it does not. Rejects with `QueueOptionError` or `EncodingError`, and with `Error` if
-   * the node has not started.
+   * reason why it does not. Rejects with `QueueOptionError`, `SchemaError` or `EncodingError`, and
+   * with `Error` if the node has not started.
    *
    * Prefer `node.send`, which also finds the queue on any node. Use this method for what
    * `node.send` cannot do, such as choosing the cluster with `targetCluster`.
@@ -82,8 +81,8 @@ export interface NodeQueues extends Pick<QueueManagement, SharedMethod> {
   subscribeAnywhere(init: GlobalSubscriptionInit): () => void
   /**
    * Sends a message to the queues with this name in several clusters. With `quorum`, it is sent
-   * only if enough of them agree. Rejects with `QueueOptionError` or `EncodingError`, and with
-   * `Error` if the node has not started.
+   * only if enough of them agree. Rejects with `QueueOptionError`, `SchemaError` or
+   * `EncodingError`, and with `Error` if the node has not started.
    */
   sendToClusters(
     queue: string,
@@ -171,17 +170,15 @@ export class ApplicationQueues implements NodeQueues {
 
   // --- the queues of other nodes ---
 
-  readonly sendAnywhere: NodeQueues['sendAnywhere'] = async (name, payload, init) => {
-    const outgoing = this.#outgoing(name, payload, init)
-    const [kept, options] = isThenable(outgoing) ? await outgoing : outgoing
-    return this.#api.measured(name, () => this.#api.anywhere.send(name, kept, options))
-  }
+  readonly sendAnywhere: NodeQueues['sendAnywhere'] = (name, payload, init) =>
+    this.#sending(name, payload, init, (kept, options) =>
+      this.#api.measured(name, () => this.#api.anywhere.send(name, kept, options)),
+    )
 
-  readonly sendToClusters: NodeQueues['sendToClusters'] = async (name, payload, init) => {
-    const outgoing = this.#outgoing(name, payload, init)
-    const [kept, options] = isThenable(outgoing) ? await outgoing : outgoing
-    return this.#api.anywhere.sendToClusters(name, kept, options)
-  }
+  readonly sendToClusters: NodeQueues['sendToClusters'] = (name, payload, init) =>
+    this.#sending(name, payload, init, (kept, options) =>
+      this.#api.anywhere.sendToClusters(name, kept, options),
+    )
 
   readonly subscribeAnywhere: NodeQueues['subscribeAnywhere'] = (init) => {
     const { subscriptions } = this.#api.anywhere.way.federation
@@ -204,18 +201,16 @@ export class ApplicationQueues implements NodeQueues {
     this.#api.asked(name).flatMap(({ hasWaited, shown }) => (hasWaited ? [shown] : []))
   readonly faultsOf: NodeQueues['faultsOf'] = (queue) => this.#api.faultsOf(queue)
 
-  /**
-   * Copies a message, without the fields that the contract does not declare. Returns a promise only
-   * if the schema is asynchronous.
-   */
-  #outgoing<Init>(
+  /** Calls `send` with a copy of the message, once the contract has checked and stripped it. */
+  async #sending<Init, Result>(
     queue: string,
     payload: unknown,
     init: Init,
-  ): [unknown, Init] | Promise<[unknown, Init]> {
-    const kept = this.#client.checks?.stripMessage(queue, payload) ?? payload
+    send: (payload: unknown, init: Init) => Result | Promise<Result>,
+  ): Promise<Result> {
+    const { checks } = this.#client
     const options = copyValue(init)
-    if (kept === payload || !isThenable(kept)) return [copyValue(kept), options]
-    return Promise.resolve(kept).then((stripped) => [stripped, options])
+    const pass = (kept: unknown) => send(copyValue(kept), options)
+    return checks === undefined ? pass(payload) : checks.sending(queue, payload, pass)
   }
 }
