@@ -18,14 +18,16 @@ export type Provider = ReturnType<DiscoveryService['getProviders']>[number]
 const GUARDS = '__guards__'
 const REFUSALS: readonly number[] = [HttpStatus.UNAUTHORIZED, HttpStatus.FORBIDDEN]
 
+/** The option `globalGuards`. */
+type GlobalGuards = boolean | 'functions' | undefined
+
 export class Guards {
   readonly #config: ApplicationConfig
-  readonly #runsGlobal: boolean | undefined
+  readonly #globalGuards: GlobalGuards
 
-  /** @param runsGlobal the option `globalGuards` */
-  constructor(config: ApplicationConfig, runsGlobal: boolean | undefined) {
+  constructor(config: ApplicationConfig, globalGuards: GlobalGuards) {
     this.#config = config
-    this.#runsGlobal = runsGlobal
+    this.#globalGuards = globalGuards
   }
 
   /**
@@ -54,23 +56,31 @@ export class Guards {
 
   /**
    * Checks a subscriber or a consumer. It has no caller whom a guard could refuse.
-   * @throws InvalidOptionError if the method or its class has a guard
+   * @throws InvalidOptionError if the method or its class has a guard, or if a global guard would
+   *   be skipped unasked
    */
   demandNone(type: Type, name: string, method: Method): void {
-    if (![type, method].some((target) => Reflect.getMetadata(GUARDS, target)?.length > 0)) return
-    throw new InvalidOptionError(
-      `the guards of ${type.name}.${name} cannot run for events or queue messages: move the subscriber or consumer to a method and a class without @UseGuards, and limit who may publish or send with token_rights`,
-    )
+    if ([type, method].some((target) => Reflect.getMetadata(GUARDS, target)?.length > 0))
+      throw new InvalidOptionError(
+        `the guards of ${type.name}.${name} cannot run for events or queue messages: move the subscriber or consumer to a method and a class without @UseGuards, and limit who may publish or send with token_rights`,
+      )
+    if (this.#hasGlobal() && this.#globalGuards !== false && this.#globalGuards !== 'functions')
+      throw new InvalidOptionError(
+        `the application's global guards cannot run for ${type.name}.${name}, because events and queue messages have no caller: limit who may publish or send with token_rights, and give MpregModule the option globalGuards: 'functions' to run the guards before functions only, or false to skip them there too`,
+      )
+  }
+
+  #hasGlobal(): boolean {
+    return this.#config.getGlobalGuards().length + this.#config.getGlobalRequestGuards().length > 0
   }
 
   #global(): readonly CanActivate[] {
-    const guards = this.#config.getGlobalGuards()
-    const scoped = this.#config.getGlobalRequestGuards()
-    if (this.#runsGlobal === true) {
-      if (scoped[0] !== undefined) throw unusable(scoped[0].name)
-      return guards
+    if (this.#globalGuards === true || this.#globalGuards === 'functions') {
+      const [scoped] = this.#config.getGlobalRequestGuards()
+      if (scoped !== undefined) throw unusable(scoped.name)
+      return this.#config.getGlobalGuards()
     }
-    if (this.#runsGlobal === undefined && guards.length + scoped.length > 0) {
+    if (this.#globalGuards !== false && this.#hasGlobal()) {
       throw new InvalidOptionError(
         'the application has global guards, which do not protect methods with @MpregFunction by themselves: give MpregModule the option globalGuards: true to run them, or false if those methods need none',
       )

@@ -39,10 +39,12 @@ import { Handlers } from './handlers.ts'
  */
 export interface MpregModuleOptions extends HostedNodeOptions {
   /**
-   * Whether the application's global guards run before functions too. An application that has both
-   * global guards and functions does not start until this is set.
+   * Whether the application's global guards run before functions too. An application that has
+   * global guards and decorated methods does not start until this is set. No guard can run for
+   * subscribers and consumers, so an application that has those must write `'functions'` instead of
+   * `true`.
    */
-  readonly globalGuards?: boolean | undefined
+  readonly globalGuards?: boolean | 'functions' | undefined
 }
 
 export interface MpregModuleAsyncOptions {

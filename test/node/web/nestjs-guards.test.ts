@@ -10,7 +10,7 @@ import {
 } from '@nestjs/common'
 import { APP_GUARD, NestFactory } from '@nestjs/core'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { MpregFunction, MpregModule, MpregSubscribe } from '../../../src/nestjs.ts'
+import { MpregConsumer, MpregFunction, MpregModule, MpregSubscribe } from '../../../src/nestjs.ts'
 import { createQuietNode } from './web-world.ts'
 
 class LimitGuard implements CanActivate {
@@ -30,7 +30,7 @@ interface Arrangement {
   readonly onMethod?: Parameters<typeof UseGuards>
   readonly onClass?: Parameters<typeof UseGuards>
   readonly providers?: readonly Provider[]
-  readonly globalGuards?: boolean
+  readonly globalGuards?: boolean | 'functions'
   readonly authorize?: () => boolean
   /** Replaces `MpregFunction`. */
   readonly decorator?: MethodDecorator
@@ -70,6 +70,7 @@ describe('a guard of NestJS', () => {
     ['the method', { onMethod: [LimitGuard] }],
     ['the class', { onClass: [LimitGuard] }],
     ['the application, where globalGuards is set,', { providers: global, globalGuards: true }],
+    ['the application, for functions,', { providers: global, globalGuards: 'functions' }],
   ])('of %s decides each call', async (_, arrangement) => {
     const refund = await start(arrangement)
     expect(await refund(100)).toBe('refunded')
@@ -94,6 +95,19 @@ describe('a guard of NestJS', () => {
     await expect(start({ providers: global })).rejects.toThrow('globalGuards')
     expect(await (await start({ providers: global, globalGuards: false }))(101)).toBe('refunded')
   })
+
+  it.each([MpregSubscribe('a'), MpregConsumer('a')])(
+    'that is global is skipped for subscribers and consumers only if globalGuards says so',
+    async (decorator) => {
+      const arrangement = { providers: global, decorator }
+      const refusal = /global guards cannot run for Refunds.refund.*'functions'/
+      await expect(start(arrangement)).rejects.toThrow(refusal)
+      await expect(start({ ...arrangement, globalGuards: true })).rejects.toThrow(refusal)
+      await start({ ...arrangement, globalGuards: 'functions' })
+      await start({ ...arrangement, globalGuards: false })
+      await start({ decorator, globalGuards: true })
+    },
+  )
 
   it.each(['onMethod', 'onClass'])('%s of a subscriber stops the start', async (place) => {
     await expect(start({ [place]: [LimitGuard], decorator: MpregSubscribe('a') })).rejects.toThrow(
