@@ -119,7 +119,7 @@ export class NodeKeeper {
     if (this.#running === undefined) return
     const lifecycle = lifecycleOf(this.#running.node)
     lifecycle.endPolls()
-    lifecycle.stopConsumers()
+    void lifecycle.stopConsumersAfterCalls()
   }
 
   stop(): Promise<void> {

@@ -6,7 +6,6 @@
  * fabric/running-fabric.ts, which exists once the node listens.
  */
 
-export { isFromOutside } from './core/finishing-calls.ts'
 export { drained, leaveService, WORK_SECONDS_MIN } from './core/graceful-stop.ts'
 export { type HostDeps, NodeHost } from './core/node-host.ts'
 export { loadStorage } from './core/node-storage.ts'

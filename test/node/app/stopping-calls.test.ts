@@ -1,6 +1,7 @@
 /** A call that is running when its node stops gets the time to finish, as a queue handler does. */
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import type { SettingsInput } from '../../../src/index.ts'
+import { createNode, lifecycleOf } from '../../../src/node/app/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 
 async function setUp(nodes: number, settings: SettingsInput = {}) {
@@ -104,8 +105,86 @@ it('an application that keeps calling loses no call, and does not hold up the st
   ])
 })
 
-it('a call gets the result of a job that only its own node consumes', async () => {
-  using world = await setUp(1)
+it('a call comes back through another node during the drain', async () => {
+  using world = await setUp(2, { drainSeconds: 30 })
+  const { fabric, node } = world
+  const other = fabric.node(1)
+  fabric.register(1, 'audit', () => other.call('credit'))
+  fabric.register(0, 'order', () => world.sleep(5_000).then(() => node.call('audit')))
+  await world.run(1_000)
+  const calls = [node, other].map((caller) => outcomeOf(caller.call('order')))
+  await world.run(500)
+
+  expect(await world.stop()).toBeLessThan(7)
+  expect(await fabric.settle(Promise.all(calls))).toEqual(['credited', 'credited'])
+})
+
+it('a call comes back through another node while new calls are refused', async () => {
+  // Simulated nodes have no monitoring, and so pass on no trace.
+  async function start(peers: string[]) {
+    const node = await createNode({ port: 0, monitoringPort: 0, logLevel: 'CRITICAL', peers })
+    onTestFinished(() => node.stop())
+    await node.start()
+    return node
+  }
+  const node = await start([])
+  const other = await start([node.url])
+  const mayGoOn = Promise.withResolvers<void>()
+  onTestFinished(() => mayGoOn.resolve())
+  let began = 0
+  node.register('order', async () => {
+    began++
+    await mayGoOn.promise
+    return node.call('audit')
+  })
+  node.register('credit', () => 'credited')
+  other.register('audit', () => other.call('credit'))
+  await expect.poll(() => outcomeOf(node.call('audit'))).toBe('credited')
+  const calls = [node, other].map((caller) => outcomeOf(caller.call('order')))
+  await expect.poll(() => began).toBe(2)
+
+  void node.stop()
+  await expect.poll(() => outcomeOf(other.call('credit'))).toContain('the node is stopping')
+  mayGoOn.resolve()
+
+  expect(await Promise.all(calls)).toEqual(['credited', 'credited'])
+})
+
+it('a node that waits for a call starts no unrelated call of another node', async () => {
+  using world = await setUp(2)
+  void outcomeOf(world.node.call('transfer', 5_000))
+  void world.node.stop()
+  await world.run(1_000)
+
+  await expect(world.fabric.settle(world.fabric.node(1).call('transfer', 1))).rejects.toThrow()
+  expect(world.began).toEqual([5_000])
+})
+
+it.for(['before', 'during'])(
+  'a node that gets a function %s the stop takes all its calls',
+  async (when) => {
+    using world = await setUp(3)
+    const { fabric } = world
+    if (when === 'before') fabric.register(1, 'credit', () => 'elsewhere')
+    await world.run(1_000)
+    void outcomeOf(world.node.call('transfer', 9_000))
+    void world.node.stop()
+    await world.run(1_000)
+    if (when === 'during') fabric.register(1, 'credit', () => 'elsewhere')
+    await world.run(1_000)
+
+    const calls = Array.from({ length: 8 }, () => outcomeOf(fabric.node(2).call('credit')))
+    expect(await fabric.settle(Promise.all(calls))).toEqual(Array(8).fill('elsewhere'))
+  },
+)
+
+it.for([
+  { nodes: 1, drainSeconds: 0, isHosted: false },
+  { nodes: 1, drainSeconds: 0, isHosted: true },
+  { nodes: 2, drainSeconds: 0, isHosted: false },
+  { nodes: 2, drainSeconds: 30, isHosted: true },
+])('a call gets the result of a job that only its node consumes, with %o', async (given) => {
+  using world = await setUp(given.nodes, { drainSeconds: given.drainSeconds })
   const { fabric, node } = world
   await fabric.settle(node.declareQueue('reports'))
   node.consume('reports', () => 'report')
@@ -115,6 +194,7 @@ it('a call gets the result of a job that only its own node consumes', async () =
   })
   const call = outcomeOf(node.call('report'))
   await world.run(500)
+  if (given.isHosted) void lifecycleOf(node).stopConsumersAfterCalls()
 
   expect(await world.stop()).toBeLessThan(5)
   expect(await call).toBe('report')

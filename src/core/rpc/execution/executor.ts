@@ -71,7 +71,7 @@ export interface ExecutorSnapshot {
 /** What a stopping node may know and do about a request. */
 export type RunningRequest = Pick<
   RequestRun,
-  'answered' | 'mayBeEndless' | 'request' | 'source' | 'startedMs' | 'stop'
+  'answered' | 'mayBeEndless' | 'request' | 'source' | 'startedMs' | 'stop' | 'traceKey'
 >
 
 export class Executor {

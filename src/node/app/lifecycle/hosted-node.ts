@@ -50,6 +50,8 @@ export interface HostedLifecycle {
   finishWork(stopHandlers: () => Promise<void>): Promise<void>
   /** Lets present and future consumers take no more messages. `stop` waits for their handlers. */
   stopConsumers(): void
+  /** Like {@link stopConsumers}, once the running calls that may wait for a job have ended. */
+  stopConsumersAfterCalls(): Promise<void>
   /** Ends the long polls and streams of route handlers, and lets their calls finish. */
   endPolls(): void
   /** Lets `start` fail if the database is down, instead of waiting for it. */

@@ -92,7 +92,6 @@ import {
   endForRestart,
   type GivenSettings,
   type HostDeps,
-  isFromOutside,
   joiningOf,
   Listeners,
   leaveService,
@@ -790,6 +789,12 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#client.stopConsumers({ keepsTriggers: true }).catch(() => {})
   }
 
+  async stopConsumersAfterCalls(): Promise<void> {
+    const calls = this.#finishCalls(this.#env.clock.monotonic(), this.#callsNeedingConsumers())
+    if (calls) await calls
+    this.stopConsumers()
+  }
+
   skipDatabaseWait(): void {
     this.#host.storage.wait.giveUp()
   }
@@ -810,24 +815,46 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return this.#host.finishingCalls.finish(runs, beganMs, secondsMax)
   }
 
+  /** Returns whether this node has the function, and no other node of its cluster could run it. */
+  #isOnlyOneFor(fun: string): boolean {
+    if (!this.#hasSiblings()) return true
+    return this.#host.registry.has(fun) && this.#fabric?.isOfferedElsewhere(fun) !== true
+  }
+
   /**
-   * A call may wait for a job. If no other node could consume that job, the consumers keep working
-   * until the calls that are running now have ended. A later call could not get its job done, so
-   * it is refused, unless the program's workers may need it to finish.
+   * A call may wait for a job. Another node that has its function is a replica, and so has the
+   * consumers too.
+   */
+  #callsNeedingConsumers(): readonly RunningRequest[] {
+    if (this.#client.consumers.length === 0) return []
+    return this.#host.finishingCalls
+      .needingConsumers()
+      .filter(({ request }) => request.cmds.some(({ fun }) => this.#isOnlyOneFor(fun)))
+  }
+
+  /**
+   * Lets the consumers work until the running calls that may need them have ended. A later call
+   * could not get its job done, so it is refused, unless the program's workers may need it to
+   * finish.
    */
   #finishCallsBeforeConsumers(beganMs: number): Promise<void> | undefined {
-    if (this.#client.consumers.length === 0 || this.#hasSiblings()) return undefined
+    const calls = this.#callsNeedingConsumers()
+    if (calls.length === 0 && (this.#client.consumers.length === 0 || this.#hasSiblings()))
+      return undefined
     const { finishingCalls } = this.#host
     finishingCalls.refuse(
-      (source) => isFromOutside(source) && !this.#programStop?.isStoppingWorkers,
+      (source, fun) =>
+        !this.#programStop?.isStoppingWorkers &&
+        this.#isOnlyOneFor(fun) &&
+        finishingCalls.isNewWork(source),
     )
-    return this.#finishCalls(beganMs, finishingCalls.needingConsumers())
+    return this.#finishCalls(beganMs, calls)
   }
 
   /** Refuses the calls of clients and other nodes. A running call may still make calls. */
   #finishOutsideCalls(beganMs: number): Promise<void> | undefined {
     const { drain, finishingCalls } = this.#host
-    finishingCalls.refuse(isFromOutside)
+    finishingCalls.refuse((source) => finishingCalls.isNewWork(source))
     const finishing = this.#finishCalls(beganMs, finishingCalls.running())
     // Other nodes must stop choosing this one even without `drain_seconds`, since it now refuses.
     if (finishing !== undefined && this.#hasSiblings()) drain.set(true)
@@ -838,6 +865,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   async finishWork(stopHandlers: () => Promise<void>): Promise<void> {
     if (this.#state !== 'running') return stopHandlers()
     const { drain } = this.#host
+    drain.isStopping = true
     const beganMs = this.#env.clock.monotonic()
     await this.#finishCallsBeforeConsumers(beganMs)
     await stopHandlers()
@@ -868,7 +896,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.skipDatabaseWait()
     // Wait for a start that is in progress. A start that failed has already cleaned up.
     await this.#starting?.catch(() => {})
-    const { executor, finishingCalls, systems } = this.#host
+    const { drain, executor, finishingCalls, systems } = this.#host
+    drain.isStopping = true
     const beganMs = this.#env.clock.monotonic()
     const wasRunning = this.#state === 'running'
     const { supervised } = this.#init

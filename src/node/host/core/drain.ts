@@ -28,6 +28,11 @@ export class Drain {
    * without waiting again.
    */
   hasLeftService = false
+  /**
+   * True once the node has begun to stop. It then keeps offering the functions that no other node
+   * has, because its running work may call them through another node.
+   */
+  isStopping = false
   readonly #deps: DrainDeps
   readonly #observers = new Set<() => void>()
   /** When draining began, in Unix seconds. Undefined while the node accepts work. */

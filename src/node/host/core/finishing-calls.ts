@@ -2,7 +2,13 @@
  * Lets the calls of the application's functions finish while their node stops. Built-in functions
  * are not waited for, because they either finish at once or wait for an event.
  */
-import { type Cancel, callingWork, counted, type Env } from '../../../core/base/index.ts'
+import {
+  type Cancel,
+  callingWork,
+  counted,
+  type Env,
+  portableTraceKey,
+} from '../../../core/base/index.ts'
 import type { Executor, RequestSource, RunningRequest } from '../../../core/rpc/index.ts'
 import { DRAIN_MS, until, WORK_SECONDS_MIN } from './graceful-stop.ts'
 
@@ -15,7 +21,7 @@ export interface FinishingCallsDeps {
 
 const NESTING_KINDS = ['call', 'message', 'step']
 
-export function isFromOutside({ caller }: RequestSource): boolean {
+function isFromOutside({ caller }: RequestSource): boolean {
   return caller.connectionId !== ''
 }
 
@@ -51,9 +57,20 @@ export class FinishingCalls {
   }
 
   /** Refuses the new calls of some callers, with an error that says that they have not begun. */
-  refuse(isRefused: (source: RequestSource) => boolean): Cancel {
+  refuse(isRefused: (source: RequestSource, fun: string) => boolean): Cancel {
     const { executor, isBuiltin } = this.#deps
-    return executor.refuse((source, fun) => isRefused(source) && !isBuiltin(fun))
+    return executor.refuse((source, fun) => !isBuiltin(fun) && isRefused(source, fun))
+  }
+
+  /**
+   * Returns whether a call of a client or another node is new work. A call in the trace of a
+   * running call is not, because that call may be waiting for it.
+   */
+  isNewWork(source: RequestSource): boolean {
+    const { traceKey } = source
+    if (!isFromOutside(source)) return false
+    if (traceKey === undefined) return true
+    return !this.running().some((run) => portableTraceKey(run.traceKey) === traceKey)
   }
 
   /** Ends the present and all later waits. The stop then fails the calls that are still running. */

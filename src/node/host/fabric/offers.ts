@@ -26,9 +26,11 @@ export interface NodeOffers extends Offers {
   ofSubscription(subscription: Subscription): Offer<TopicEntry>
 }
 
+/** @param isOfferedElsewhere Returns whether another node offers a function of this name. */
 export function createOffers(
   { declarations, drain, exchange, registry, settings, systems }: NodeHost,
   nodeId: string,
+  isOfferedElsewhere: (name: string) => boolean,
 ): NodeOffers {
   /**
    * Each function's entry is built only once, because entries are compared with those already
@@ -49,6 +51,8 @@ export function createOffers(
     }
     return offer
   }
+  const isKeptInDrain = ({ name }: RegisteredFunction): boolean =>
+    declarations.builtins.isBuiltin(name) || (drain.isStopping && !isOfferedElsewhere(name))
   const ofSubscription = ({
     member,
     patterns,
@@ -64,13 +68,11 @@ export function createOffers(
   return {
     ofFunction,
     ofSubscription,
-    // A drained node offers only its built-in functions, and the topics that its subscribers need.
+    // A drained node offers only some functions, and the topics that its subscribers need.
     functions() {
       const all = registry.list()
       return drain.isOn
-        ? all
-            .filter(({ spec }) => declarations.builtins.isBuiltin(spec.identity.name))
-            .map((fn) => asDrained(ofFunction(fn)))
+        ? all.filter(isKeptInDrain).map((fn) => asDrained(ofFunction(fn)))
         : all.map(ofFunction)
     },
     node: () => ({

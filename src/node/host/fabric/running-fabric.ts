@@ -87,7 +87,7 @@ export class RunningFabric {
     this.host = host
     this.nodeId = host.nodeId()
     const { nodeId } = this
-    this.offers = createOffers(host, nodeId)
+    this.offers = createOffers(host, nodeId, (name) => this.isOfferedElsewhere(name))
     const dialedSessions = new DialedSessions()
     this.fabric = new Fabric({ ...deps, host, nodeId, offers: this.offers, dialedSessions })
     const { fabric } = this
@@ -112,6 +112,10 @@ export class RunningFabric {
       for (const kind of ['functions', 'queues', 'services'] as const)
         fabric.announcer.changed(kind)
       peers.broadcastStatus()
+    })
+    const stopSuccessors = catalog.observe(({ delta }) => {
+      if (drain.isStopping && drain.isOn && delta.functions.some((one) => one.node_id !== nodeId))
+        fabric.announcer.changed('functions')
     })
     this.requests = new AdmittedRequests(
       host.executor,
@@ -159,11 +163,19 @@ export class RunningFabric {
       () => host.sessions,
       this.#sessionDeps.renewals,
     )
-    this.#stopObserving = [watchClock(env), stopLinks, stopDrain, stopTokens]
+    this.#stopObserving = [watchClock(env), stopLinks, stopDrain, stopSuccessors, stopTokens]
     this.slowConsumers = createSlowConsumerWatch(env, () => this.#outlets(), {
       bufferBytesMax: settings.sendBufferBytesMax,
     })
     this.census = createFabricCensus(env, nodeId, fabric)
+  }
+
+  /** Returns whether another node that can be reached offers a function of this name. */
+  isOfferedElsewhere(name: string): boolean {
+    const { fabric, nodeId } = this
+    return fabric.catalog
+      .functionsNamed(name)
+      .some(({ node_id: id }) => id !== nodeId && nodeProblem(fabric, id) === undefined)
   }
 
   /**
