@@ -1,6 +1,9 @@
 /**
  * Decides who gets in without a credential. This is the one rule for all ports of a node: a caller
  * needs a grant in `anonymous_access`, unless it is local and the node has no tokens.
+ *
+ * On a node without tokens, the secrets of discovery are checked here too. They are optional, so
+ * they do not close the port to local callers.
  */
 import { isLoopbackHost } from '../../core/base/index.ts'
 import { ANONYMOUS, type Settings } from '../../core/settings/index.ts'
@@ -8,12 +11,14 @@ import {
   type AccessRefused,
   type AccessRequest,
   type AnonymousRule,
+  headersWithToken,
   isWildcardHost,
   REFUSED_CREDENTIAL,
   type RemoteIdentity,
   TrustedProxies,
 } from '../../core/transport/index.ts'
 import { hasTokens, isCredentialRequired } from './credentials.ts'
+import { viewersOf } from './visibility.ts'
 
 /** One of the node's own ports, or a web server to which the node is attached. */
 type Port = 'own' | 'web'
@@ -27,6 +32,7 @@ const LOCAL_ADDRESS = /^(?:::1|(?:::ffff:)?127\.0\.0\.1)$/
 
 export function anonymousRule(settings: Settings, port: Port): AnonymousRule {
   const proxies = new TrustedProxies(settings.trustedProxies)
+  const viewers = viewersOf(settings)
   const tellsCallersApart = isCredentialRequired(settings)
   const isGranted = isAnonymousGranted(settings, port)
   const isClosed = hasTokens(settings)
@@ -35,6 +41,10 @@ export function anonymousRule(settings: Settings, port: Port): AnonymousRule {
   const admitsAnyNode = port === 'own' && settings.anonymousAccess.includes('nodes')
 
   return (request): RemoteIdentity | AccessRefused => {
+    const credential = viewers.checkCredential(headersWithToken(request))
+    if (credential === 'wrong') return REFUSED_CREDENTIAL
+    // Such a secret has no name, so it could not be limited where callers have rights.
+    if (credential === 'valid' && !tellsCallersApart) return { method: 'none', role: 'client' }
     const notLocal =
       port === 'web' && !settings.development
         ? 'a web server trusts local callers only with the setting development'

@@ -56,6 +56,19 @@ export class Viewers {
   }
 
   /**
+   * Checks the credential in the headers against those of the tenants and the admin token. The
+   * result is `none` if the headers have no credential, or if there is none to compare it with.
+   */
+  checkCredential(headers: Readonly<Record<string, string>>): 'none' | 'valid' | 'wrong' {
+    const { adminToken, credentials, enabled } = this.#options
+    const hasTenants = enabled && credentials.length > 0
+    const { apiKey, bearer } = credentialsIn(headers)
+    if ((!hasTenants && adminToken === null) || (bearer ?? apiKey) === undefined) return 'none'
+    const { isAdmin, tenantId } = this.identify(headers)
+    return isAdmin || (hasTenants && tenantId !== null) ? 'valid' : 'wrong'
+  }
+
+  /**
    * Returns the viewer of a request.
    * @throws {QueryError} If the request names a tenant and that name is too long.
    */

@@ -29,6 +29,20 @@ export interface VisibilityDeps {
   readonly includedRights: Readonly<Record<string, readonly string[]>>
 }
 
+export function viewersOf(settings: Settings): Viewers {
+  return new Viewers(
+    {
+      enabled: settings.discoveryTenantMode,
+      allowRequestOverride: settings.discoveryTenantAllowRequestOverride,
+      defaultId: settings.discoveryTenantDefaultId,
+      header: settings.discoveryTenantHeader,
+      credentials: settings.discoveryTenantCredentials,
+      adminToken: settings.discoveryAdminToken,
+    },
+    sameSecret,
+  )
+}
+
 export class Visibility {
   readonly policy: NamespacePolicy
   readonly viewers: Viewers
@@ -49,17 +63,7 @@ export class Visibility {
       defaultAllow: settings.discoveryPolicyDefaultAllow,
       rules: rulesOf(settings),
     })
-    this.viewers = new Viewers(
-      {
-        enabled: settings.discoveryTenantMode,
-        allowRequestOverride: settings.discoveryTenantAllowRequestOverride,
-        defaultId: settings.discoveryTenantDefaultId,
-        header: settings.discoveryTenantHeader,
-        credentials: settings.discoveryTenantCredentials,
-        adminToken: settings.discoveryAdminToken,
-      },
-      sameSecret,
-    )
+    this.viewers = viewersOf(settings)
     this.access = new Access(
       {
         clock: deps.clock,

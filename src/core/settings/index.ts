@@ -35,7 +35,13 @@ export {
   resolveSettings,
   settingsDocument,
 } from './resolve.ts'
-export { ANONYMOUS, checkTokenFileRights, fabricLimits, UNPROVED } from './rights-rules.ts'
+export {
+  ANONYMOUS,
+  checkTokenFileRights,
+  fabricLimits,
+  problemOfAddedToken,
+  UNPROVED,
+} from './rights-rules.ts'
 export type { RouteKeyProvider, RouteKeyRefresh } from './route-structures.ts'
 export * from './routing-settings.ts'
 export type {

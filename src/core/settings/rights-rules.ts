@@ -58,14 +58,34 @@ export function checkTokenFileRights(settings: Settings, tokens: readonly string
 }
 
 /**
+ * Like {@link checkTokenFileRights}, for a name that is added to the file of a running node.
+ * @returns The problem, or undefined if there is none.
+ */
+export function problemOfAddedToken(
+  settings: Settings,
+  added: string,
+  tokens: readonly string[],
+): string | undefined {
+  const [first] = misspeltRights(settings, [...tokens, ...Object.keys(settings.apiKeys)], added)
+  return first && `token_rights.${first[0]} ${first[1]}`
+}
+
+/**
  * Returns the entries that name no credential while some credential has no entry, each with its
  * problem. Signed tokens, certificates and later lines of a token file have names that the node
  * cannot know. Where it accepts those, only an entry that resembles an unlisted name is misspelt.
+ * @param only Limits the check to the credential of this name.
  */
-function misspeltRights(settings: Settings, given: readonly string[]): [string, string][] {
+function misspeltRights(
+  settings: Settings,
+  given: readonly string[],
+  only?: string,
+): [string, string][] {
   const { anonymousAccess, authTokenFile, tokenKeyFiles, tokenRights } = settings
   const names = anonymousAccess.length > 0 ? [...given, ANONYMOUS] : given
-  const unlisted = names.filter((name) => !Object.hasOwn(tokenRights, name))
+  const unlisted = (only === undefined ? names : [only]).filter(
+    (name) => !Object.hasOwn(tokenRights, name),
+  )
   const hasCertificates = settings.tlsRequireClientCert || settings.monitoringTls
   const hasOthers = authTokenFile !== null || hasCertificates || tokenKeyFiles.length > 0
   return Object.keys(tokenRights).flatMap((name): [string, string][] => {

@@ -56,6 +56,7 @@ export {
   type AccessSnapshot,
   type AnonymousRule,
   createAccess,
+  headersWithToken,
   originAllowed,
   presentedToken,
   presentsSecret,

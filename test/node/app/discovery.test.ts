@@ -209,7 +209,7 @@ describe('discovery', () => {
     })
     node.register('svc.one', () => 1)
     const t1 = await asking(node, { Authorization: 'Bearer tok' })
-    const other = await asking(node, { Authorization: 'Bearer tik' })
+    const other = await asking(node)
     const listed = { entry_type: 'functions', namespace: 'svc' }
     expect(names(await t1.ask('catalog_query', { ...listed, viewer_tenant_id: 't2' }))).toEqual([
       'svc.one',
@@ -311,7 +311,7 @@ describe('discovery', () => {
 
   it('accepts changes only from the admin if an admin token is configured', async () => {
     const node = await start({ discoveryAdminToken: 'root' })
-    const anyone = await asking(node, { Authorization: 'Bearer toor' })
+    const anyone = await asking(node)
     const admin = await asking(node, { 'X-API-Key': 'root' })
     const change = { rules: [{ namespace: 'a' }], enabled: true, actor: 'me' }
     expect(await anyone.failure('namespace_policy_apply', change)).toMatchObject({

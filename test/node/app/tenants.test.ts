@@ -2,6 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../src/client-node.ts'
 import { createNode, type Node, type SettingsInput } from '../../../src/node/app/index.ts'
+import { openSession } from '../../core/interop/wire-session.ts'
 
 interface Described {
   readonly items: readonly {
@@ -52,3 +53,19 @@ it('tenants see on other nodes what they may see on this one, if those nodes kno
     ['svc.private.stranger', false],
   ])
 })
+
+it.for([{}, { authTokens: { t1: 'token-of-t1' } }])(
+  'a token in the URL or in a subprotocol selects its tenant on a node with %j',
+  async (settings) => {
+    const node = await start('near', [], settings)
+    const cmds = [{ name: 'x', fun: 'rpc_describe', args: [{ namespace: 'svc.private' }] }]
+    for (const session of [
+      await openSession(`${node.url}/?access_token=token-of-t1`),
+      await openSession(node.url, { 'Sec-WebSocket-Protocol': 'mpreg.token.token-of-t1' }),
+    ]) {
+      session.send(JSON.stringify({ role: 'rpc', u: 'u', cmds }))
+      expect(await session.next()).toContain('svc.private.near')
+      await session.close()
+    }
+  },
+)

@@ -151,6 +151,52 @@ it('a signed token of an unknown key does not fall back to local access', async 
   ])
 })
 
+describe.each<SettingsInput>([
+  {
+    discoveryTenantMode: true,
+    discoveryTenantCredentials: [{ tenantId: 'acme', token: 'right' }],
+  },
+  { discoveryAdminToken: 'right' },
+])('a node whose only secret is in %j', (settings) => {
+  it.for(GRANTS)('admits its holder and refuses a wrong one, with the grant %s', async (grants) => {
+    const { at, node } = await site({ ...settings, anonymousAccess: grants })
+    const statuses = async (options: ClientOptions, query = '') => [
+      await handshake(`${node.url}/${query}`, options),
+      await handshake(`ws://${at}/mpreg${query}`, options),
+    ]
+
+    for (const from of Object.values(PLACES)) {
+      const showing = (more: object) => ({ ...from, headers: { ...from.headers, ...more } })
+      const right = showing({ authorization: 'Bearer right' })
+      expect([...(await statuses(right)), await gatewayStatus(at, right)]).toEqual([101, 101, 200])
+      expect(await statuses(from, '?access_token=right')).toEqual([101, 101])
+      expect(await statuses(from, '?access_token=wrong')).toEqual([401, 401])
+      for (const wrong of [
+        showing({ authorization: 'Bearer wrong' }),
+        showing({ authorization: 'wrong' }),
+        showing({ 'x-api-key': 'wrong' }),
+      ])
+        expect([...(await statuses(wrong)), await gatewayStatus(at, wrong)]).toEqual([
+          401, 401, 401,
+        ])
+    }
+    expect(await handshake(node.url, {})).toBe(101)
+  })
+})
+
+it('a misspelt name that is added to the token file is left out, and the rest applies', async () => {
+  const authTokenFile = join(temporaryFolder(), 'tokens')
+  writeFileSync(authTokenFile, 'ada:of-ada\n')
+  const { node } = await site({ authTokenFile, tokenRights: { pages: {} } })
+  const status = (token: string) =>
+    handshake(node.url, { headers: { authorization: `Bearer ${token}` } })
+
+  writeFileSync(authTokenFile, 'page:first\nPages:second\nbob:of-bob\n')
+
+  await expect.poll(() => status('of-bob'), { timeout: 30_000 }).toBe(101)
+  expect(await Promise.all(['first', 'second', 'of-ada'].map(status))).toEqual([401, 401, 401])
+})
+
 it('a misspelt name of a token in the token file stops the start', async () => {
   const authTokenFile = join(temporaryFolder(), 'tokens')
   writeFileSync(authTokenFile, 'pages:public\n')

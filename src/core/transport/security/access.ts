@@ -56,6 +56,12 @@ export interface AccessOptions {
   readonly readSigned?: (
     token: string,
   ) => Promise<RemoteIdentity | Pick<AccessRefused, 'reason'> | undefined>
+  /**
+   * Returns why a name that is added to the token file must be left out, or undefined if it is
+   * accepted.
+   * @param names All the tokens' names after the change.
+   */
+  readonly problemOfName?: (name: string, names: readonly string[]) => string | undefined
   /** Called with the names of the tokens that the token file has lost or changed. */
   readonly onWithdrawn?: (names: readonly string[]) => void
   /** Called for every connection that is refused. */
@@ -68,7 +74,10 @@ export interface AccessOptions {
   readonly anonymous?: AnonymousRule
 }
 
-/** Decides about a request that has no credential. It is never asked about one that has failed. */
+/**
+ * Decides about a request that has none of the listener's credentials. If the listener has any, it
+ * is never asked about one that has failed.
+ */
 export type AnonymousRule = (request: AccessRequest) => RemoteIdentity | AccessRefused
 
 export interface AccessSnapshot {
@@ -226,11 +235,11 @@ class AccessList implements Access {
     try {
       const text = await readTextFile(tokenFile, { isReadAgain: true })
       if (text === this.#fileText) return true
-      const tokens = this.#tokensWith(text)
+      const tokens = this.#withoutMisnamed(this.#tokensWith(text))
       const withdrawn = this.#tokens.filter((old) => !tokens.some((one) => isSame(one, old)))
       this.#tokens = tokens
       this.#fileText = text
-      this.#options.onWithdrawn?.(withdrawn.map(({ identity }) => identity.name ?? ''))
+      this.#options.onWithdrawn?.(withdrawn.map(nameOf))
       this.#log.info(`Tokens reloaded from ${tokenFile}: ${this.#tokens.length} in use`)
       return true
     } catch (error) {
@@ -250,8 +259,8 @@ class AccessList implements Access {
     return {
       credentialsRequired: this.credentialsRequired,
       allowedOrigins: this.#origins,
-      tokens: this.#tokens.map((entry) => entry.identity.name ?? ''),
-      apiKeys: this.#apiKeys.map((entry) => entry.identity.name ?? ''),
+      tokens: this.#tokens.map(nameOf),
+      apiKeys: this.#apiKeys.map(nameOf),
       admitted: this.#admitted,
       refusedOrigin: this.#refusedOrigin,
       refusedCredential: this.#refusedCredential,
@@ -276,6 +285,18 @@ class AccessList implements Access {
     const { tokenFile = '', tokens = {} } = this.#options
     const entries = [...Object.entries(tokens), ...parseTokenFile(fileText, tokenFile)]
     return this.#ofClients('bearer', entries)
+  }
+
+  /** Only new names are left out. The rest of the file applies, because it may withdraw a token. */
+  #withoutMisnamed(tokens: readonly Credential[]): readonly Credential[] {
+    const inUse = new Set(this.#tokens.map(nameOf))
+    const names = tokens.map(nameOf)
+    return tokens.filter((token) => {
+      const name = nameOf(token)
+      const problem = inUse.has(name) ? undefined : this.#options.problemOfName?.(name, names)
+      if (problem !== undefined) this.#log.error(`The token ${name} is not in use: ${problem}`)
+      return problem === undefined
+    })
   }
 
   /**
@@ -367,6 +388,10 @@ interface Credential {
   readonly identity: RemoteIdentity
 }
 
+function nameOf({ identity }: Credential): string {
+  return identity.name ?? ''
+}
+
 function isSame(one: Credential, other: Credential): boolean {
   return one.identity.name === other.identity.name && one.digest.equals(other.digest)
 }
@@ -416,6 +441,12 @@ function digestOf(secret: string): Buffer {
 /** Returns the bearer token of a request, from its header or its query string. */
 export function presentedToken({ headers, path }: AccessRequest): string | undefined {
   return bearerOf(headers.authorization) ?? queryToken(path)
+}
+
+/** Returns the headers of a request, with its bearer token in them even if it came in the URL. */
+export function headersWithToken(request: AccessRequest): AccessRequest['headers'] {
+  const token = presentedToken(request)
+  return token ? { ...request.headers, authorization: `Bearer ${token}` } : request.headers
 }
 
 /** Returns whether a request has a token or an API key, whether or not it is valid. */

@@ -3,7 +3,7 @@
  * Any path is accepted, queries are ignored, and subprotocols serve only a browser's login
  * (subprotocols.ts).
  */
-import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { IncomingHttpHeaders, IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
@@ -18,7 +18,7 @@ import {
 } from '../constants.ts'
 import type { TransportContext } from '../context.ts'
 import { AcceptedConnections, startListener } from '../listening.ts'
-import { DEFAULT_ACCESS, refusalResponse } from '../security/access.ts'
+import { DEFAULT_ACCESS, headersWithToken, refusalResponse } from '../security/access.ts'
 import { clientUsesTls } from '../security/proxies.ts'
 import { clientCertificateName, loadServerTls } from '../security/tls.ts'
 import { NO_HEADERS } from '../socket-connection.ts'
@@ -168,7 +168,7 @@ function upgrade(
     usesTls: clientUsesTls(socket, request.headers),
     clientCertificate: protocol === 'wss' ? clientCertificateName(socket as TLSSocket) : undefined,
   }
-  const handshake: Handshake = { address, request, socket, head }
+  const handshake: Handshake = { asked, request, socket, head }
   const later = access.checkSigned?.(asked)
   if (later === undefined) return admit(accepting, sockets, handshake, access.check(asked))
   socket.on('error', ignore)
@@ -179,14 +179,14 @@ function upgrade(
 }
 
 interface Handshake {
-  /** The address of the client, which may be behind a trusted proxy. */
-  readonly address: string
+  /** Its address is that of the client, which may be behind a trusted proxy. */
+  readonly asked: AccessRequest
   readonly request: IncomingMessage
   readonly socket: Socket
   readonly head: Buffer
 }
 
-type Upgrade = Omit<Handshake, 'address'>
+type Upgrade = Omit<Handshake, 'asked'>
 
 /**
  * Refuses the connection and returns true if the listener is closing or has reached its connection
@@ -209,10 +209,10 @@ function admit(
 ): void {
   if ('status' in identity) return refuse(accepting, handshake, identity)
   const { accept, connections, context, limits, options, protocol } = accepting
-  const { address, head, request, socket } = handshake
+  const { asked, head, request, socket } = handshake
   // A user's headers are not kept, because they hold the login and name no tenant or application.
-  const headers = identity.login === undefined ? keptHeaders(request) : NO_HEADERS
-  const remote = `${hostForUrl(address)}:${socket.remotePort}`
+  const headers = identity.login === undefined ? keptHeaders(headersWithToken(asked)) : NO_HEADERS
+  const remote = `${hostForUrl(asked.remoteAddress)}:${socket.remotePort}`
   sockets.handleUpgrade(request, socket, head, (ws) => {
     const connection = new WebSocketConnection(context, ws as OwnedWebSocket, socket, {
       kind: options.kind ?? 'client',
@@ -283,12 +283,12 @@ const FORGOTTEN_HEADERS = new Set([
   'x-mpreg-node',
 ])
 
-function keptHeaders(request: IncomingMessage): Readonly<Record<string, string>> {
+function keptHeaders(headers: IncomingHttpHeaders): Readonly<Record<string, string>> {
   let kept: Record<string, string> | undefined
-  if (offersRenewal(request.headers)) kept = { [RENEWS_HEADER]: '1' }
-  for (const name in request.headers) {
+  if (offersRenewal(headers)) kept = { [RENEWS_HEADER]: '1' }
+  for (const name in headers) {
     if (FORGOTTEN_HEADERS.has(name) || name.startsWith('sec-')) continue
-    const value = request.headers[name]
+    const value = headers[name]
     kept ??= {}
     if (value !== undefined) kept[name] = Array.isArray(value) ? value.join(', ') : value
   }

@@ -7,6 +7,7 @@ import type { Caller } from '../../../core/rpc/index.ts'
 import {
   type Access,
   type AccessRequest,
+  headersWithToken,
   presentedToken,
   type RemoteIdentity,
 } from '../../../core/transport/index.ts'
@@ -68,7 +69,7 @@ export class HttpVisitors {
     const remote = `${hostForUrl(asked.remoteAddress)}:${port}`
     const login = loginOf(found)
     if (login !== undefined) return users.callerOf(login.user, login.rights, connectionId, remote)
-    const { isAdmin, tenantId } = visibility.viewers.identify(asked.headers)
+    const { isAdmin, tenantId } = visibility.viewers.identify(headersWithToken(asked))
     const name = found.name ?? null
     return {
       connectionId,

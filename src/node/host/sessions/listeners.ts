@@ -4,7 +4,12 @@
  */
 import { anonymousRule } from '../../../cluster/authorization/index.ts'
 import type { Env } from '../../../core/base/index.ts'
-import { checkTokenFileRights, fabricLimits, type Settings } from '../../../core/settings/index.ts'
+import {
+  checkTokenFileRights,
+  fabricLimits,
+  problemOfAddedToken,
+  type Settings,
+} from '../../../core/settings/index.ts'
 import type { CertificateFacts } from '../../../core/telemetry/index.ts'
 import {
   type Access,
@@ -221,6 +226,7 @@ export class Listeners {
       clientNames: Object.keys(fabricLimits(settings.tokenRights)),
       requireClientCertificate,
       trustedProxies: settings.trustedProxies,
+      problemOfName: (name, names) => problemOfAddedToken(settings, name, names),
       onRefused,
       ...(onWithdrawn !== undefined && { onWithdrawn }),
       ...(readSigned !== undefined && { readSigned }),
