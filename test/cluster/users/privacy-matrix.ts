@@ -424,34 +424,31 @@ export function describePrivacy(
       ['reports', 'client'],
       [RUNS, 'client'],
       [RUNS, 'overHttp'],
-    ] as const)(
-      'never see why a job of %s failed (%s)',
-      async (queue, transport) => {
-        const client = (world.visitors[0] as Visitor)[transport]
-        const job = await client.submit(queue, 'fail')
-        const seen: unknown[] = []
-        for await (const status of job.watch()) seen.push(status)
-        const dependent = await client.submit('reports', 'results', { after: [job] })
-        const kwargs = { queue_name: queue, job_ids: [job.id] }
-        for (const way of [
-          job.result(),
-          job.status(),
-          job.cancel(),
-          job.output().next(),
-          dependent.result(),
-          client.callWith({ kwargs }, 'queue_job_status'),
-          client.jobs.details(queue, job.id),
-          client.callWith({ kwargs: { queue_name: queue } }, 'queue_job_take_failure'),
-        ].map((promise) => promise.catch((error: unknown) => error)))
-          seen.push(await way)
-        const text = inspect(seen, { depth: null, maxStringLength: null })
-        expect(text).toContain('its log says why')
-        for (const hidden of ['the charge failed', CAUSE, 'at chargeCard']) {
-          expect(JSON.stringify(await world.worker.jobs.details(queue, job.id))).toContain(hidden)
-          expect(text).not.toContain(hidden)
-        }
-      },
-    )
+    ] as const)('never see why a job of %s failed (%s)', async (queue, transport) => {
+      const client = (world.visitors[0] as Visitor)[transport]
+      const job = await client.submit(queue, 'fail')
+      const seen: unknown[] = []
+      for await (const status of job.watch()) seen.push(status)
+      const dependent = await client.submit('reports', 'results', { after: [job] })
+      const kwargs = { queue_name: queue, job_ids: [job.id] }
+      for (const way of [
+        job.result(),
+        job.status(),
+        job.cancel(),
+        job.output().next(),
+        dependent.result(),
+        client.callWith({ kwargs }, 'queue_job_status'),
+        client.jobs.details(queue, job.id),
+        client.callWith({ kwargs: { queue_name: queue } }, 'queue_job_take_failure'),
+      ].map((promise) => promise.catch((error: unknown) => error)))
+        seen.push(await way)
+      const text = inspect(seen, { depth: null, maxStringLength: null })
+      expect(text).toContain('its log says why')
+      for (const hidden of ['the charge failed', CAUSE, 'at chargeCard']) {
+        expect(JSON.stringify(await world.worker.jobs.details(queue, job.id))).toContain(hidden)
+        expect(text).not.toContain(hidden)
+      }
+    })
 
     it('may submit a job with the headers of a trace', async () => {
       const { client, id } = world.visitors[0] as Visitor

@@ -14,8 +14,8 @@ import {
 } from '../../../core/telemetry/index.ts'
 import { workflowQueue } from '../../../core/wire/index.ts'
 import type { OpenWait } from '../front/counts/open-work.ts'
-import type { Queue } from '../front/queue.ts'
 import { type WaitSource, waitsForSignal } from '../front/jobs/signal-waits.ts'
+import type { Queue } from '../front/queue.ts'
 
 const { flag, listOf, optional, record, text, time } = factsOf
 

@@ -25,9 +25,9 @@ import {
   type StepRecord,
 } from '../../wire/index.ts'
 import { awaitsSignal } from '../front/jobs/run-waits.ts'
+import { type WaitSource, waitsForSignal } from '../front/jobs/signal-waits.ts'
 import type { Queue } from '../front/queue.ts'
 import { cancelJob } from './cancel-job.ts'
-import { type WaitSource, waitsForSignal } from '../front/jobs/signal-waits.ts'
 import { openSteps } from './step-history.ts'
 
 const SWEEP_MS = 2_000
