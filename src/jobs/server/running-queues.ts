@@ -12,6 +12,7 @@ import type {
   SystemMeter,
   Unfinished,
 } from '../../cluster/contract/index.ts'
+import { NoStorageError, thrownClassOf } from '../../core/wire/index.ts'
 import type { PostgresQueueStorage } from '../storage/index.ts'
 import {
   type EngineSettings,
@@ -67,7 +68,12 @@ export class RunningQueues implements System<QueueApi, QueueSystemSnapshot>, Dec
     this.standing = new StandingDeclarations({
       env: host.env,
       clusterId,
-      declare: (name, config) => host.call('queue_declare', { queue_name: name, config }),
+      declare: (name, config) =>
+        host.call('queue_declare', { queue_name: name, config }).catch((error: unknown) => {
+          // A function's error arrives as an `RpcError`, but `start()` rejects with the refusal.
+          if (thrownClassOf(error) === 'NoStorageError') throw new NoStorageError(`queue '${name}'`)
+          throw error
+        }),
     })
     const isForbidden = !enableDefaultQueue && host.isGiven('enable_default_queue')
     this.#declareFunctions = isForbidden ? [] : [declareFunction(this)]

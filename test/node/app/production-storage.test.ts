@@ -5,7 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createNode, type Node, type SettingsInput } from '../../../src/index.ts'
+import { Sync } from '../../../src/cluster/fabric/sync/sync.ts'
+import { createNode, type Node, NoStorageError, type SettingsInput } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 
 const REFUSAL = /has no storage/
@@ -36,6 +37,18 @@ async function started(settings: SettingsInput = {}): Promise<Node> {
   const node = await created(settings)
   await node.start()
   return node
+}
+
+const startedKeeper = () =>
+  started({ enableDefaultQueue: true, persistenceConfig: { dataDir: folder() } })
+
+/** Resolves when a node without a storage knows the functions of one that has a storage. */
+async function linkedToKeeper() {
+  const keeper = await startedKeeper()
+  keeper.register('keeper.ping', () => null)
+  const worker = await started({ enableDefaultQueue: true, peers: [keeper.url] })
+  await vi.waitFor(() => worker.call('keeper.ping'), { timeout: 20_000 })
+  return { keeper, worker }
 }
 
 const queuesOf = (node: Node) => node.queues?.list().map(({ name }) => name) ?? []
@@ -72,7 +85,7 @@ describe('a node without a storage', () => {
     const node = await created(settings)
     node.workflow('order', () => 1)
 
-    await expect(node.start()).rejects.toThrow(REFUSAL)
+    await expect(node.start()).rejects.toThrow(NoStorageError)
   })
 
   it('refuses a ledger and personal tokens, unless it chooses memory', async () => {
@@ -86,19 +99,27 @@ describe('a node without a storage', () => {
   })
 
   it.for(CREATIONS)('leaves the queue of %s to a node with a storage', async ([, create]) => {
-    const persistenceConfig = { dataDir: folder() }
-    const keeper = await started({ enableDefaultQueue: true, persistenceConfig })
-    const worker = await started({ enableDefaultQueue: true, peers: [keeper.url] })
+    const { keeper, worker } = await linkedToKeeper()
 
     await create(worker)
 
     expect([queuesOf(worker), queuesOf(keeper).length]).toEqual([[], 1])
   })
 
-  it('keeps the order of the messages that create a queue on another node', async () => {
-    const persistenceConfig = { dataDir: folder() }
-    const keeper = await started({ enableDefaultQueue: true, persistenceConfig })
+  it('waits for the functions of a linked node before it refuses a queue', async () => {
+    const keeper = await startedKeeper()
+    const slow = vi.spyOn(Sync.prototype, 'receiveFrame').mockImplementation(() => {})
+    onTestFinished(() => slow.mockRestore())
     const worker = await started({ enableDefaultQueue: true, peers: [keeper.url] })
+
+    expect(await worker.declareQueue('mails')).toMatchObject({ status: 'deferred' })
+    slow.mockRestore()
+
+    await expect.poll(() => queuesOf(keeper), { timeout: 60_000 }).toEqual(['mails'])
+  }, 90_000)
+
+  it('keeps the order of the messages that create a queue on another node', async () => {
+    const { worker } = await linkedToKeeper()
     const [sends, received] = [[] as Promise<unknown>[], [] as unknown[]]
     const numbers = Array.from({ length: 30 }, (_, n) => n)
 

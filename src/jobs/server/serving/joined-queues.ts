@@ -151,10 +151,13 @@ export class JoinedQueues {
     return this.#served()?.merging
   }
 
-  /** Whether the node has seeds, but no link to another node of its cluster. */
+  /**
+   * Whether the node has seeds, but does not know yet what any linked node of its cluster offers.
+   */
   get awaitsSeeds(): boolean {
     const { connect, peers } = this.#host.settings
-    return (peers.length > 0 || connect != null) && this.fabric.siblings().length === 0
+    const isKnown = (id: string) => this.fabric.catalog.ownerStamp(id) !== undefined
+    return (peers.length > 0 || connect != null) && !this.fabric.siblings().some(isKnown)
   }
 
   /**
