@@ -321,8 +321,6 @@ function declareChanges(queue: Command): void {
 /** Without a terminal, a purge needs `--yes`, and the other removals go ahead. */
 async function confirmRemoval(fun: Removal, name: string, flags: ClusterFlags): Promise<void> {
   if (fun !== 'queue_purge' && !(process.stdin.isTTY && process.stdout.isTTY)) return
-  if (!process.stdin.isTTY)
-    throw new UsageError('Purging removes messages for good; confirm it with --yes.')
   await withClient(flags, async (client) => {
     const kwargs = { queue_name: name, of_deletion: fun === 'queue_delete', ...clusterOf(flags) }
     const uncounted = `${REMOVED[fun]} ${name} are deleted, including open runs and pending events`
@@ -334,7 +332,11 @@ async function confirmRemoval(fun: Removal, name: string, flags: ClusterFlags): 
             (text) => textAt(JSON.parse(text), 'summary'),
             (error: Error) => `${uncounted}. They cannot be counted (${error.message})`,
           )
-    if (!(await confirmed(`${summary}. Continue?`)))
+    if (!process.stdin.isTTY)
+      throw new UsageError(
+        `Nothing was removed yet. ${summary}. This cannot be undone: confirm it with --yes.`,
+      )
+    if (!(await confirmed(`Nothing was removed yet. ${summary}. Continue?`)))
       throw new CommandFailure('Nothing was removed.')
   })
 }

@@ -201,7 +201,7 @@ describe('purging a queue', () => {
       mpreg(['queue', 'purge', 'orders', ...more], { MPREG_URL: node.url })
     const refused = await purge()
     expect(refused.code).toBe(2)
-    expect(refused.stderr).toContain('confirm it with --yes')
+    expect(refused.stderr).toMatch(/2 messages of orders .*confirm it with --yes/)
     expect(queues.get('orders')?.statistics().current_queue_size).toBe(2)
     const { code, stdout } = await purge('--yes')
     expect({ code, ...JSON.parse(stdout) }).toMatchObject({ code: 0, purged: 2 })
