@@ -28,7 +28,7 @@ export function createDialLog(
       log
         .scope('core.connection')
         .warn(
-          `peer ${url} refuses the credential of this node: set peer_auth_token to one of its peer_auth_tokens, or auth_tokens${more}`,
+          `peer ${url} refuses the credential of this node: set peer_auth_token to one of its peer_auth_tokens${more}`,
         ),
     )
   }
