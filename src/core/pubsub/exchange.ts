@@ -292,6 +292,11 @@ export class TopicExchange implements Exchange {
     return this.#exact.has(topic) || this.#trie.match(topic).length > 0
   }
 
+  /** Returns the owner of each subscription that matches a topic. */
+  subscribersOf(topic: string): Subscriber[] {
+    return this.#matching(topic).map(({ owner }) => owner)
+  }
+
   *subscriptions(): Iterable<Subscription> {
     for (const { subscription } of this.#byId.values()) yield subscription
   }

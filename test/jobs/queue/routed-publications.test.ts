@@ -138,6 +138,17 @@ describe('an oversized publication', () => {
     expect(received).toEqual([0, 1])
   })
 
+  it("fails if a subscribed client could not receive it, whatever the node's limits", async () => {
+    const limits = { clientMessageBytesMax: 50_000_000, peerMessageBytesMax: 50_000_000 }
+    const fabric = await setUp(() => limits)
+    const [node, client] = [fabric.node(0), await fabric.client(0)]
+    const large = 'x'.repeat(21 * 2 ** 20)
+    node.subscribe('big', () => {})
+    expect(node.publish('big', large)).toBe(1)
+    await fabric.settle(client.subscribe('big', () => {}))
+    expect(() => node.publish('big', large)).toThrow(expect.objectContaining(TOO_LARGE))
+  })
+
   it('fails if no connection of its node could carry it', async () => {
     const limits = { clientMessageBytesMax: 100_000, peerMessageBytesMax: 100_000 }
     const node = (await setUp(() => limits)).node(0)

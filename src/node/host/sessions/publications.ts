@@ -8,15 +8,15 @@ import type { PublicationKeeper, PublicationOutcome } from '../../../cluster/con
 import type { Env, Tracer } from '../../../core/base/index.ts'
 import {
   deliverTraced,
-  type Exchange,
   type PubsubForwarding,
   publicationSpan,
+  type TopicExchange,
   topicProblem,
 } from '../../../core/pubsub/index.ts'
 import { type Caller, knownUser, type RequestSource } from '../../../core/rpc/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { RefusalLedger, WorkOrigin, WorkTable } from '../../../core/telemetry/index.ts'
-import { MessageTooLargeError } from '../../../core/transport/index.ts'
+import { MESSAGE_BYTES_MAX, MessageTooLargeError } from '../../../core/transport/index.ts'
 import {
   encodeMessage,
   encodeValidated,
@@ -46,7 +46,7 @@ export interface PublicationsDeps {
     Settings,
     'clientMessageBytesMax' | 'name' | 'peerMessageBytesMax' | 'pubsubReservedTopicsProtected'
   >
-  readonly exchange: Pick<Exchange, 'publish'>
+  readonly exchange: Pick<TopicExchange, 'publish' | 'subscribersOf'>
   /** Returns undefined until the node has joined the fabric. */
   keeper(): PublicationKeeper | undefined
   readonly tracer: Tracer
@@ -211,16 +211,20 @@ export class Publications {
   /** @throws {MessageTooLargeError} If this node's connections or a needed link cannot carry it. */
   #demandSize({ text, topic }: Message, caller?: Caller): void {
     if (text.length < UNCHECKED_CHARACTERS) return
-    const { settings } = this.#deps
+    const { exchange, settings } = this.#deps
     const ofLink = this.#forwarding?.sizeLimitFor(topic)
-    const limit =
+    const ofNode =
       ofLink?.bytesMax ?? Math.max(settings.clientMessageBytesMax, settings.peerMessageBytesMax)
+    // No setting of the node raises the size of what a client accepts.
+    const isForClient =
+      ofNode > MESSAGE_BYTES_MAX && exchange.subscribersOf(topic).some((one) => 'connection' in one)
+    const limit = isForClient ? MESSAGE_BYTES_MAX : ofNode
     const bytesMax = limit - Math.min(ENVELOPE_BYTES, limit >> 2) - Buffer.byteLength(topic)
     if (text.length * 3 <= bytesMax) return
     const bytes = Buffer.byteLength(text)
     if (bytes <= bytesMax) return
     // The advice names a node, which is not for the application's users.
-    const remedy = caller && knownUser(caller) ? '' : orRaise(ofLink)
+    const remedy = isForClient || (caller && knownUser(caller)) ? '' : orRaise(ofLink)
     throw new MessageTooLargeError(bytes, bytesMax, `; publish less on '${topic}'${remedy}`)
   }
 
