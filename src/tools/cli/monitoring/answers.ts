@@ -49,8 +49,9 @@ export async function bodyOf(client: MonitorClient, path: string): Promise<JsonA
 export async function requireChanges(client: MonitorClient): Promise<JsonAnswer['body']> {
   const who = await bodyOf(client, '/mgmt/v1/whoami')
   if (memberAt(who, 'changes_enabled') === true) return who
+  const token = memberAt(who, 'can_sign_in') === true ? '' : ' and a monitoring_token'
   throw new CommandFailure(
-    `Error: Nothing can be changed through ${client.url}: set mgmt_enabled = true and a monitoring_token on the nodes, or name another node.`,
+    `Error: Nothing can be changed through ${client.url}: set mgmt_enabled = true${token} on the nodes, or name another node.`,
   )
 }
 
