@@ -80,6 +80,18 @@ describe('a node that loads its monitoring late', { timeout: 60_000 }, () => {
     expect(await response.text()).toContain(node.url)
   })
 
+  it('says that a mounted dashboard needs a token, also to a local caller', async () => {
+    const { node } = await started()
+    const server = createServer()
+    onTestFinished(() => void server.close())
+    node.attach(server, { dashboard: '/admin' })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/admin/mgmt/v1/nodes`
+    expect(await (await fetch(url)).text()).toContain(
+      'set monitoring_token (an attached dashboard always needs a token)',
+    )
+  })
+
   it('answers the first question of the kind that nodes ask', async () => {
     const { node } = await started({ drainSeconds: 4321 })
     expect(await node.call(REPORT_FUNCTION, 'chosenSettings', 'null')).toContain('4321')

@@ -28,6 +28,8 @@ export interface ActorOptions extends SessionDeps {
   readonly allowedOrigins: readonly string[]
   /** Whether local applications may read and acknowledge alerts without a token. Default: true. */
   readonly localAccess?: boolean
+  /** Whether the service is mounted on the application's web server, where no caller is local. */
+  readonly isAttached?: boolean
   /** Whether local applications have all permissions of an operator, as in development. */
   readonly trustsLocal?: boolean
   /** Looks up named credentials. It is absent if the node has none. */
@@ -66,6 +68,7 @@ export class Actors {
   /** Whether the service listens only on loopback, so that only local applications can connect. */
   readonly #loopback: boolean
   readonly #localAccess: boolean
+  readonly #isAttached: boolean
   readonly #trustsLocal: boolean
   readonly #findHolder: FindHolder | undefined
   readonly #proofOfToken: ActorOptions['proofOfToken']
@@ -89,6 +92,7 @@ export class Actors {
     this.#tokenRequired = options.tokenRequired
     this.#loopback = isLoopbackHost(host)
     this.#localAccess = options.localAccess !== false
+    this.#isAttached = options.isAttached === true
     this.#trustsLocal = options.trustsLocal === true
     this.#findHolder = findHolder
     this.#proofOfToken = options.proofOfToken
@@ -146,6 +150,8 @@ export class Actors {
 
   /** @throws RequestRefusal 401 or 403 unless the request may be answered without a token */
   #anonymous(credentials: Credentials): Actor {
+    if (this.#isAttached)
+      throw this.#unidentified(credentials, 'an attached dashboard always needs a token')
     const notLocal = whyNotLocal(credentials, this.#host)
     const isClosed = this.#tokenRequired && !this.#localAccess
     const needsToken = isClosed || (this.#tokenRequired && credentials.isProxied)
@@ -333,7 +339,7 @@ export class Actors {
     if (!this.canSignIn) {
       return new RequestRefusal(
         403,
-        `this node answers other machines only with a token, and has none: set monitoring_token (${reason})`,
+        `this needs a token and the node has none: set monitoring_token (${reason})`,
       )
     }
     const which = credentials.isChange

@@ -32,7 +32,12 @@ type MountOptions = Omit<
   'holders' | 'host' | 'localAccess' | 'port' | 'prefix' | 'requests' | 'tokenRequired'
 >
 
-const PUBLIC = { host: '0.0.0.0', tokenRequired: true, localAccess: false } as const
+const PUBLIC = {
+  host: '0.0.0.0',
+  tokenRequired: true,
+  localAccess: false,
+  isAttached: true,
+} as const
 
 export async function createMountedDashboard(
   { port, prefix }: MountPlace,
