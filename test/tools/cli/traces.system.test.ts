@@ -71,6 +71,7 @@ it("continues a client's trace, and leads to the line, the log and a good reques
   const anonymous = await mpreg(['trace', 'show', traceId], { MPREG_URL: node.url })
   expect(anonymous.stdout).not.toContain('traces.system.test.ts')
   expect(anonymous.stderr).toMatch(/stacks, .* of web are missing \(pass an operator's token/)
+  expect(anonymous.stderr).toContain('--token-file or MPREG_MONITORING_TOKEN')
 })
 
 it('keeps the frames of an exception that was answered with 400, but not its message', async () => {

@@ -64,7 +64,12 @@ export function workLines(all: readonly TracedWork[]): string[] {
 export function lackLines(
   body: Gaps & { readonly missing?: readonly MissingEvidence[] },
 ): string[] {
-  return [...gapLines(body), ...missingSentences(body.missing, localTime)]
+  const needsToken = body.missing?.some(({ reason }) => reason === 'forbidden') === true
+  return [
+    ...gapLines(body),
+    ...missingSentences(body.missing, localTime),
+    ...(needsToken ? ['Pass the token with --token-file or MPREG_MONITORING_TOKEN.'] : []),
+  ]
 }
 
 /** An answer about a part of a trace has only its spans. */
