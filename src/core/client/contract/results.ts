@@ -47,6 +47,6 @@ function mismatch(what: string, { issues }: SchemaError): ResultSchemaError {
   const paths = issues.map(({ path }) => path.map((key) => (FIELD.test(`${key}`) ? key : '…')))
   const places = [...new Set(paths.map((path) => path.join('.')))].slice(0, PATHS_MAX)
   return new ResultSchemaError(
-    `${what} does not fit the contract at ${places.join(', ')}, so it was not sent. Correct the code or the schema, which gets the value as its receiver would`,
+    `${what} does not fit the contract at ${places.join(', ')}, so it was not sent. Correct the code or the schema. The schema checks the value after serialization, so without richValues a Date is a string`,
   )
 }
