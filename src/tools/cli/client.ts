@@ -273,7 +273,9 @@ export async function withClient(
       token === undefined && apiKey === undefined
         ? 'Pass one with --token or --api-key.'
         : 'It rejected yours: compare it with auth_tokens, auth_token_file and api_keys of the node.'
-    throw new Error(`${(error as Error).message}. ${advice}`, { cause: error })
+    // The client's own advice names an option, for which a command has a flag.
+    const refusal = (error as Error).message.replace(/\. Set the option authToken .*/, '')
+    throw new Error(`${refusal}. ${advice}`, { cause: error })
   })
   try {
     await use(client)

@@ -44,7 +44,9 @@ describe('access control of a WebSocket listener', () => {
     await expect(network.dial(listener?.url ?? '', { authToken: 'wrong' })).rejects.toMatchObject({
       name: 'AccessDeniedError',
       status: 401,
-      message: expect.stringContaining('answered 401: it requires a valid token or API key'),
+      message: expect.stringContaining(
+        'answered 401: it requires a valid token or API key. Set the option authToken',
+      ),
     })
   })
 

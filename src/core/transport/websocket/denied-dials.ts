@@ -5,6 +5,7 @@ import { printable } from '../../base/index.ts'
 import { DIAL_STATUS_TEXT } from '../../wire/index.ts'
 import { AccessDeniedError } from '../errors.ts'
 import { REASON_HEADER, REFUSED_CREDENTIAL } from '../security/access.ts'
+import type { DialOptions } from '../transport.ts'
 import { longTokenHint } from './subprotocols.ts'
 
 const REASON_CHARACTERS_MAX = 500
@@ -27,19 +28,22 @@ const DENIALS: Readonly<Record<number, string>> = {
   503: 'the node has not started, is stopping, has reached its connection limit, or cannot check the login',
   504: NO_UPSTREAM,
 }
+const TOKEN_REMEDY = '. Set the option authToken or apiKey to one that the node accepts'
 const NO_NODE =
   'no node listens there; it may be a monitoring port, or a web server that needs a path such as /mpreg'
 
 export function deniedError(
   url: string,
   { headers, statusCode: status = 0 }: IncomingMessage,
-  token: string | undefined,
+  { authToken, kind = 'client' }: DialOptions,
 ): AccessDeniedError {
   const reason = reasonIn(headers[REASON_HEADER])
   const detail = reason === undefined || reason === REFUSED_CREDENTIAL.reason ? '' : ` (${reason})`
   // nginx answers a header that is too large with a plain 400.
-  const hint = [400, 414, 431, 494].includes(status) ? longTokenHint(token) : ''
-  const why = `${DENIALS[status] ?? (hint ? 'the request was refused' : NO_NODE)}${detail}${hint}`
+  const hint = [400, 414, 431, 494].includes(status) ? longTokenHint(authToken) : ''
+  // A node that is refused logs which of its own settings to correct.
+  const remedy = status === 401 && detail === '' && kind === 'client' ? TOKEN_REMEDY : ''
+  const why = `${DENIALS[status] ?? (hint ? 'the request was refused' : NO_NODE)}${detail}${hint}${remedy}`
   const message = `WebSocket connection failed: ${url} ${DIAL_STATUS_TEXT.write(status)}: ${why}`
   return new AccessDeniedError(message, status, reason)
 }

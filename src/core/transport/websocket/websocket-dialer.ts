@@ -78,7 +78,7 @@ export async function dialWebSocket(
       socket = response.socket
     })
     ws.once('unexpected-response', (_request, response) =>
-      attempt.fail(deniedError(shown, response, options.authToken)),
+      attempt.fail(deniedError(shown, response, options)),
     )
     ws.once('error', (error) => attempt.fail(dialError('WebSocket', shown, error)))
     ws.once('open', () => {
