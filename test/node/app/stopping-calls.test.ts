@@ -4,11 +4,12 @@ import type { SettingsInput } from '../../../src/index.ts'
 import { createNode, lifecycleOf } from '../../../src/node/app/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 
-async function setUp(nodes: number, settings: SettingsInput = {}) {
+async function setUp(nodes: number, given: SettingsInput | ((at: number) => SettingsInput) = {}) {
+  const settingsAt = typeof given === 'function' ? given : () => given
   const fabric = await createTestFabric({
     nodes,
     seed: 1,
-    settings: { rpcRequestTimeoutSeconds: 600, ...settings },
+    settings: (index) => ({ rpcRequestTimeoutSeconds: 600, ...settingsAt(index) }),
   })
   const node = fabric.node(0)
   const began: number[] = []
@@ -199,6 +200,34 @@ it.for([
   expect(await world.stop()).toBeLessThan(5)
   expect(await call).toBe('report')
 })
+
+it.for(['in another cluster', 'with other resources'])(
+  'a call gets the result of its job although its function also exists %s',
+  async (where) => {
+    const isFederated = where === 'in another cluster'
+    using world = await setUp(3, (index) => ({
+      clusterId: isFederated && index === 1 ? 'west' : 'east',
+      federationConfig: { federationMode: 'permissive_bridging' },
+    }))
+    const { fabric, node } = world
+    await fabric.settle(node.declareQueue('reports'))
+    node.consume('reports', () => 'report')
+    const report = () =>
+      world.sleep(3_000).then(async () => (await node.submit('reports', null)).result())
+    node.register('report', report, { resources: ['eu'] })
+    fabric.node(1).register('report', () => 'elsewhere', { resources: [isFederated ? 'eu' : 'us'] })
+    await world.run(3_000)
+    const call = outcomeOf(node.call('report'))
+    await world.run(500)
+    void node.stop()
+    await world.run(500)
+    const later = Array.from({ length: 8 }, () => outcomeOf(fabric.node(2).call('report')))
+
+    expect(await world.stop()).toBeLessThan(5)
+    expect(await call).toBe('report')
+    expect(await fabric.settle(Promise.all(later))).toEqual(Array(8).fill('elsewhere'))
+  },
+)
 
 it('the call of a handler does not let the consumer begin further messages', async () => {
   using world = await setUp(1)

@@ -818,7 +818,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   /** Returns whether this node has the function, and no other node of its cluster could run it. */
   #isOnlyOneFor(fun: string): boolean {
     if (!this.#hasSiblings()) return true
-    return this.#host.registry.has(fun) && this.#fabric?.isOfferedElsewhere(fun) !== true
+    const fn = this.#host.registry.named(fun)
+    return fn !== undefined && this.#fabric?.hasReplica(fn) !== true
   }
 
   /**
@@ -841,7 +842,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const calls = this.#callsNeedingConsumers()
     if (calls.length === 0 && (this.#client.consumers.length === 0 || this.#hasSiblings()))
       return undefined
-    const { finishingCalls } = this.#host
+    const { drain, finishingCalls } = this.#host
+    if (this.#hasSiblings()) {
+      drain.keepsConsumers = true
+      this.#fabric?.fabric.announcer.changed('functions')
+    }
     finishingCalls.refuse(
       (source, fun) =>
         !this.#programStop?.isStoppingWorkers &&

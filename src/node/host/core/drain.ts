@@ -33,6 +33,8 @@ export class Drain {
    * has, because its running work may call them through another node.
    */
   isStopping = false
+  /** True once a stopping node with siblings has kept its consumers for its running calls. */
+  keepsConsumers = false
   readonly #deps: DrainDeps
   readonly #observers = new Set<() => void>()
   /** When draining began, in Unix seconds. Undefined while the node accepts work. */

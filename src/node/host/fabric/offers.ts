@@ -26,11 +26,16 @@ export interface NodeOffers extends Offers {
   ofSubscription(subscription: Subscription): Offer<TopicEntry>
 }
 
-/** @param isOfferedElsewhere Returns whether another node offers a function of this name. */
+/** The members of `RunningFabric` that are needed here. */
+interface OtherNodes {
+  isOfferedElsewhere(name: string): boolean
+  hasReplica(fn: RegisteredFunction): boolean
+}
+
 export function createOffers(
   { declarations, drain, exchange, registry, settings, systems }: NodeHost,
   nodeId: string,
-  isOfferedElsewhere: (name: string) => boolean,
+  others: OtherNodes,
 ): NodeOffers {
   /**
    * Each function's entry is built only once, because entries are compared with those already
@@ -52,7 +57,13 @@ export function createOffers(
     return offer
   }
   const isKeptInDrain = ({ name }: RegisteredFunction): boolean =>
-    declarations.builtins.isBuiltin(name) || (drain.isStopping && !isOfferedElsewhere(name))
+    declarations.builtins.isBuiltin(name) || (drain.isStopping && !others.isOfferedElsewhere(name))
+  /**
+   * While the consumers go on for running calls, new calls of a function without a replica are
+   * refused. Another cluster, or a node with other resources, may be able to run them.
+   */
+  const isKeptWithConsumers = (fn: RegisteredFunction): boolean =>
+    isKeptInDrain(fn) || others.hasReplica(fn)
   const ofSubscription = ({
     member,
     patterns,
@@ -71,9 +82,8 @@ export function createOffers(
     // A drained node offers only some functions, and the topics that its subscribers need.
     functions() {
       const all = registry.list()
-      return drain.isOn
-        ? all.filter(isKeptInDrain).map((fn) => asDrained(ofFunction(fn)))
-        : all.map(ofFunction)
+      if (drain.isOn) return all.filter(isKeptInDrain).map((fn) => asDrained(ofFunction(fn)))
+      return (drain.keepsConsumers ? all.filter(isKeptWithConsumers) : all).map(ofFunction)
     },
     node: () => ({
       scope: normalizeScope(settings.nodeScope),

@@ -10,7 +10,7 @@ import type { NodeTokens } from '../../../cluster/tokens/index.ts'
 import { endWithTokens, signedTokenReader, TokenRenewals } from '../../../cluster/tokens/index.ts'
 import { tokensSystem } from '../../../cluster/tokens/system.ts'
 import { SharedBacklog } from '../../../core/pubsub/index.ts'
-import type { Call } from '../../../core/rpc/index.ts'
+import type { Call, RegisteredFunction } from '../../../core/rpc/index.ts'
 import {
   createSlowConsumerWatch,
   createStallWatch,
@@ -87,7 +87,7 @@ export class RunningFabric {
     this.host = host
     this.nodeId = host.nodeId()
     const { nodeId } = this
-    this.offers = createOffers(host, nodeId, (name) => this.isOfferedElsewhere(name))
+    this.offers = createOffers(host, nodeId, this)
     const dialedSessions = new DialedSessions()
     this.fabric = new Fabric({ ...deps, host, nodeId, offers: this.offers, dialedSessions })
     const { fabric } = this
@@ -172,10 +172,23 @@ export class RunningFabric {
 
   /** Returns whether another node that can be reached offers a function of this name. */
   isOfferedElsewhere(name: string): boolean {
+    return this.#otherOffers(name).length > 0
+  }
+
+  /** Returns whether such a node belongs to this cluster, and has all the function's resources. */
+  hasReplica({ name, resources }: RegisteredFunction): boolean {
+    return this.#otherOffers(name).some(
+      (entry) =>
+        entry.cluster_id === this.host.settings.clusterId &&
+        resources.isSubsetOf(new Set(entry.resources)),
+    )
+  }
+
+  #otherOffers(name: string) {
     const { fabric, nodeId } = this
     return fabric.catalog
       .functionsNamed(name)
-      .some(({ node_id: id }) => id !== nodeId && nodeProblem(fabric, id) === undefined)
+      .filter(({ node_id: id }) => id !== nodeId && nodeProblem(fabric, id) === undefined)
   }
 
   /**
