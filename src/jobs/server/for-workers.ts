@@ -234,7 +234,7 @@ export class WorkerQueues {
       consumed: [...served.consumed, EVENTS_QUEUE],
       erasures: ORDERS,
       keepsLimits: this.#access.isListed(LIMITS_QUEUE),
-      ownRetention: this.#retention.textToStore,
+      acceptedSeconds: this.#retention.acceptedSeconds,
       retention,
     })
   }

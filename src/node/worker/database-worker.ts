@@ -120,7 +120,7 @@ export class PostgresWorker extends PostgresClient {
       ...options,
       watch: () => this.#loadWatch(),
       declared: new Map(),
-      knownRetention: new Map(),
+      knownRetention: { stored: new Map(), wasPublished: false },
       evidenceBudgets: new Map(),
       keyring: program.keyring,
       program: { ...program, [SHARED_WARNINGS]: this.valueWarnings, [HOOK_SLOT]: this[HOOK_SLOT] },

@@ -3,7 +3,8 @@
 import { execFile } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { IdleCheck } from '../../../src/jobs/storage/postgres/idle-check.ts'
 import { RestoredDatabase } from '../../../src/node/storage/postgres/restored-database.ts'
 import { connect, type DatabaseWorkerOptions, type WorkOptions } from '../../../src/postgres.ts'
 import { newName, poolOf, startNode } from '../../jobs/database-client/database.ts'
@@ -389,6 +390,40 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     await expect.poll(async () => (await sql(stored)).rows, { timeout: 30_000 }).toHaveLength(1)
     expect(await keptAfter(29, {})).toBe(1)
     await expect.poll(() => keptAfter(31, {}), { timeout: 30_000 }).toBe(0)
+  })
+
+  it('stays idle beside workers with other limits, and shortens their time when it starts', async () => {
+    const clusterId = newName()
+    const STORED = `SELECT value::json->'seconds' AS seconds FROM mpreg.pair
+      WHERE namespace = 'retention of ' || $1`
+    const stored = async () => (await poolOf(server.url).query(STORED, [clusterId])).rows
+    async function workerWith(options: DatabaseWorkerOptions) {
+      const worker = await newWorker({ clusterId, ...options })
+      worker.workflow('echo', () => null)
+      return worker
+    }
+    async function workUntilStored(worker: Awaited<ReturnType<typeof newWorker>>, seconds: number) {
+      await expect
+        .poll(() => worker.work(AMPLE).then(stored), { timeout: 30_000 })
+        .toEqual([{ seconds }])
+    }
+    const long = await workerWith({ jobOutcomeSeconds: 900_000 })
+    const short = await workerWith({ jobOutcomeSeconds: 60 })
+    await workUntilStored(long, 900_000)
+    await workUntilStored(short, 60)
+    await workUntilStored(long, 900_000)
+
+    const asked = vi.spyOn(IdleCheck.prototype, 'idleForMs')
+    onTestFinished(() => asked.mockRestore())
+    for (const worker of [await workerWith({ jobOutcomesMax: 5 }), short, long]) {
+      asked.mockClear()
+      // On a busy machine, a call may start its session before it has asked.
+      while (asked.mock.calls.length === 0) await worker.work(AMPLE)
+      expect(await asked.mock.results[0]?.value).toBeGreaterThan(0)
+    }
+    await short.workflows.start('echo', null)
+    await short.work(AMPLE)
+    expect(await stored()).toEqual([{ seconds: 900_000 }])
   })
 
   it('works without a time limit until it is closed, and a node goes on with its run', async () => {

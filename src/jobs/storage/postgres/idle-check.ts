@@ -25,8 +25,8 @@ interface IdleQuestion extends ServedQueueNames {
   readonly erasures: string
   /** Whether the queue of the limits exists. Without it, no process serves them. */
   readonly keepsLimits: boolean
-  /** The limits that the worker has to store for the other processes, as JSON. */
-  readonly ownRetention: string | null
+  /** The worker has to store its own time unless the stored one of the workers is in this range. */
+  readonly acceptedSeconds: { readonly min: number; readonly max: number | null } | null
 }
 
 /** The limits on the ended jobs of one queue. */
@@ -37,7 +37,9 @@ interface Retention {
   readonly ofFailures: FailureLimits | undefined
 }
 
-interface Parameters extends Bounds, Omit<IdleQuestion, 'retention'> {
+interface Parameters extends Bounds, Omit<IdleQuestion, 'acceptedSeconds' | 'retention'> {
+  readonly secondsMin: number | null
+  readonly secondsMax: number | null
   readonly cluster: string
   /** The namespace of the cluster's limits. */
   readonly limits: string
@@ -77,9 +79,10 @@ const UPKEEP = [
     WHERE expires <= ${NOW_MS} OR value::json->>'dueMs' IS NOT NULL`)}`,
   MAY_PRUNE,
   MAY_PRUNE_JOBS,
-  `@ownRetention::text IS NOT NULL AND NOT EXISTS (
-      SELECT FROM mpreg.pair
-      WHERE namespace = ${RETENTION} AND key = 'workers' AND value = @ownRetention::text)`,
+  `@secondsMin::float8 IS NOT NULL AND (
+      SELECT (value::json->>'seconds')::float8
+        BETWEEN @secondsMin::float8 AND coalesce(@secondsMax::float8, 'Infinity')
+      FROM mpreg.pair WHERE namespace = ${RETENTION} AND key = 'workers') IS NOT TRUE`,
 ]
 
 /**
@@ -104,7 +107,7 @@ export class IdleCheck {
   }
 
   /** Resolves with 0 if upkeep is due, and otherwise with the time until the next work. */
-  async idleForMs(question: IdleQuestion): Promise<number> {
+  async idleForMs({ acceptedSeconds, ...question }: IdleQuestion): Promise<number> {
     const cluster = this.#cluster
     const [found] = await askIfIdle(this.#query, {
       ...question,
@@ -113,6 +116,8 @@ export class IdleCheck {
       erasures: clusterHome(cluster) + question.erasures,
       limits: limitsNamespace(cluster),
       retention: JSON.stringify(question.retention),
+      secondsMin: acceptedSeconds?.min ?? null,
+      secondsMax: acceptedSeconds?.max ?? null,
     })
     return found?.hasUpkeep === false ? (found.inMs ?? Number.POSITIVE_INFINITY) : 0
   }
