@@ -42,6 +42,11 @@ export class OpenWaits<W extends Wait> {
     }
   }
 
+  /** A wait that a later attempt asks for keeps its place, but is probed like a new one. */
+  renew(wait: W): void {
+    if (!this.#new.includes(wait)) this.#new.push(wait)
+  }
+
   remove(wait: W): void {
     this.lost.delete(wait)
     for (const name of wait.signalNames) {

@@ -101,6 +101,8 @@ export class WaitStep extends OpenStep {
     this.#probe.end()
     this.#probe = new AwaitProbe(outcome)
     this.#lostAtSignals = undefined
+    this.#wasAwaited = false
+    this.#init.waits.renew(this)
     if (this.#init.waits.lost.delete(this)) this.host.reconsider(this)
     return this.#probe.promise
   }

@@ -188,6 +188,32 @@ describe('a wait that has lost a race', () => {
       )
       expect(result).toBe(49)
     })
+
+    it.each([
+      [10, 'first'],
+      [10, 'last'],
+      [2_000, 'first'],
+    ])(
+      'precedes a newer wait if a retry after %i ms asks for it %s',
+      async (retryDelayMs, when) => {
+        const { result } = await paidLate((run) =>
+          run.step(
+            'ask',
+            async ({ attempt }) => {
+              if (attempt > 1) {
+                const newer = when === 'last' ? again(run) : undefined
+                return Promise.all([wait(run, 20_000), newer ?? again(run)])
+              }
+              await Promise.race([wait(run, 20_000), run.sleep('due', 500)])
+              await run.sleep('rest', 1_000)
+              throw new Error('busy')
+            },
+            { retries: 1, retryDelayMs },
+          ),
+        )
+        expect(result).toEqual([49, null])
+      },
+    )
   })
 
   it('times out once a later wait has taken its signal', async () => {
