@@ -133,6 +133,38 @@ describe('a queue whose disk is full for a long time', () => {
     await fabric.advance(40_000)
     expect(queue?.statistics().dead_letters).toBe(1)
   })
+
+  it('keeps the delay of a rejection over a later restart', async () => {
+    const env = createVirtualEnv({ seed: 1 })
+    using disk = new FailingDisk(env)
+    function start() {
+      const storage = disk.open()
+      storage.now.queues.define('q', '{}')
+      const [{ messages = 0 } = {}] = storage.now.queues.queues()
+      const place = { storage, messages, nowMs: () => env.clock.wall() * 1000 }
+      return createQueue({ env, name: 'q', config: QUEUES_PRESETS.standard.queue, place })
+    }
+    async function settle<T>(answer: T, ms = 50): Promise<Awaited<T>> {
+      await env.advance(ms)
+      return await answer
+    }
+    let queue = start()
+    const receive = () => settle(queue.receive({ subscriberId: 'c', max: 1 }))
+    await settle(queue.sendDurably('q', 1, undefined, {}))
+    disk.fail(FULL)
+    const [{ message_id: id = '' } = {}] = await receive()
+    await env.advance(10_000)
+    const rejected = Promise.allSettled([queue.durably.reject(id, 'c', { delaySeconds: 3_600 })])
+    disk.repair()
+    await settle(rejected, 10_000)
+    queue.close()
+    disk.abandon()
+    queue = start()
+    expect(await receive()).toEqual([])
+    await env.advance(3_600_000)
+    expect(await receive()).toMatchObject([{ attempt: 1 }])
+    queue.close()
+  })
 })
 
 it('keeps a key behind its retry over a restart, however many messages are delayed', async () => {

@@ -384,19 +384,23 @@ export class MessageLifecycle {
    */
   #excuse(stored: StoredMessage): void {
     this.#pending.keepWhileStalled(stored)
-    this.#release(stored, Math.max(STALL_CHECK_MS, (stored.rejection?.delaySeconds ?? 0) * 1000))
+    const requestedMs = (stored.rejection?.delaySeconds ?? 0) * 1000
+    this.#release(stored, Math.max(STALL_CHECK_MS, requestedMs), requestedMs)
   }
 
-  /** Requeues a message without counting the attempt. */
-  #release(stored: StoredMessage, delayMs = 0): void {
+  /**
+   * Requeues a message without counting the attempt.
+   * @param storedDelayMs The part of the delay that outlasts a restart. It is 0 for a message that
+   *   waits for an encryption key, because a restart may bring that key.
+   */
+  #release(stored: StoredMessage, delayMs = 0, storedDelayMs = 0): void {
     stored.attempt--
     this.#state.jobs.returned(stored.message, 'giveBack')
     if (stored.isReplaced) return this.#dropReplaced(stored)
-    // The delay is not stored, because a restart may bring the key for which the message waits.
     if (delayMs > 0) stored.readyMs = this.#state.env.clock.monotonic() + delayMs
     // Otherwise a message that has had no attempt does not hold its order key.
     else if (stored.attempt === 0) this.#pending.end(stored)
-    this.#state.journal?.recordRetry(stored, 0)
+    this.#state.journal?.recordRetry(stored, storedDelayMs)
     this.#pending.add(stored)
   }
 
