@@ -138,4 +138,25 @@ describe.each([false, true])('the list of the parts of a generator (rich: %s)', 
     expect(await call('batches', 3)).toEqual(Array(3).fill([{ name: 'Ada' }]))
     expect(await call('days', 1)).toEqual([richValues ? parts.days : parts.days.toJSON()])
   })
+
+  it('need not fit a schema that allows the generator to return nothing', async () => {
+    const functions = {
+      none: { params: [], yields: user, returns: z.void() },
+      optional: { params: [], yields: user, returns: z.number().optional() },
+      list: { params: [], yields: z.looseObject({}), returns: z.array(user).optional() },
+      short: { params: [], yields: z.looseObject({}), returns: z.array(user).max(1).optional() },
+      number: { params: [], yields: user, returns: z.number() },
+    } as const
+    const contract = defineContract({ functions, richValues })
+    using fabric = await createTestFabric({ nodes: 1, seed: 1, contract })
+    const node = fabric.node(0).untyped
+    for (const fun of Object.keys(functions))
+      node.register(fun, function* () {
+        yield* [ROW, ROW]
+      })
+    for (const fun of ['none', 'optional', 'list'])
+      expect(await fabric.settle(node.call(fun))).toEqual([{ name: 'Ada' }, { name: 'Ada' }])
+    for (const fun of ['short', 'number'])
+      await expect(fabric.settle(node.call(fun))).rejects.toThrow('does not fit')
+  })
 })

@@ -40,7 +40,8 @@ export function reportingParts(results: FunctionResults, report: Report): Report
 
 /**
  * Returns the list of a generator's encoded parts as it leaves. It must fit `returns`, unless that
- * schema stands in for `yields` and describes a single part.
+ * schema stands in for `yields` and describes a single part, or stands beside `yields` and only
+ * describes what the generator may return.
  * @throws {ResultSchemaError} If the list does not fit.
  */
 export async function leavingList(
@@ -53,10 +54,18 @@ export async function leavingList(
   try {
     return await results.strip(form === PLAIN_JSON ? list : parts())
   } catch (error) {
-    const mayDescribePart = error instanceof ResultSchemaError && yields === undefined
-    if (mayDescribePart && (await describesPart(returns, parts()))) return list
+    if (!(error instanceof ResultSchemaError)) throw error
+    if (await (yields === undefined ? describesPart(returns, parts()) : allowsNoResult(returns)))
+      return list
     throw error
   }
+}
+
+/** A schema for an optional list does not count, because it may have fields to strip. */
+async function allowsNoResult(schema: StandardSchema): Promise<boolean> {
+  const validate = (input: unknown) => schema['~standard'].validate(input)
+  if ((await validate(undefined)).issues && (await validate(null)).issues) return false
+  return (await validate([])).issues !== undefined && !refusesItem(await validate([NO_ITEM]))
 }
 
 async function describesPart(schema: StandardSchema, parts: readonly unknown[]): Promise<boolean> {
