@@ -16,7 +16,8 @@ const WITHOUT_VALUES: Readonly<Record<string, string>> = {
     explainEndpoints explainPeer explainRoute explainTopic finishWork flushSends handOver job
     listPeers measure open queueNames refresh register relay reloadRouting removeMiddleware repeat
     reportLosses sayGoodbye scope setUp skipCallWait skipDatabaseWait snapshot start stats stop
-    stopConsumers stopOnSignals subscriptions system onceStarted takeContract takeLease traced unregister use
+    stopConsumers stopConsumersAfterCalls stopOnSignals subscriptions system onceStarted takeContract
+    takeLease traced unregister use
     usePublish work workWithin`,
   cache: 'counter delete extend invalidate keys notify',
   call: 'now offAbort onAbort progress remainingMs reportTo',
