@@ -144,6 +144,8 @@ export interface WaitCause {
   readonly kind?: RunWait['kind'] | 'slot' | undefined
   /** The signals, or the one request, queue, step, limit or change. */
   readonly names?: readonly string[] | undefined
+  /** The run's worker has offered its slot, and only strict turns have made it keep that. */
+  readonly offersSlot?: true | undefined
 }
 
 /** The columns in which a statement returns a {@link WaitCause}. */

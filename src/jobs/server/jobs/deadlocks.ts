@@ -131,11 +131,18 @@ export class DeadlockFinder {
     })
   }
 
-  /** Never rejects. This also reaches a run that began its own wait under strict turns. */
+  /**
+   * Never rejects. Whether a run without children yields is for its worker to say, which it may
+   * have done while the queue still had strict turns.
+   */
   async #yieldForSignal(id: string): Promise<void> {
     const { jobs, name } = this.#queue
     try {
-      if (!(await waitsForSignal(this.#source, { queue_name: name, job_id: id }))) return
+      const mayYield =
+        (await jobs.stored(id))?.wait?.offersSlot ??
+        (await openSteps(jobs, id)).some((step) => step.job !== undefined)
+      if (!mayYield || !(await waitsForSignal(this.#source, { queue_name: name, job_id: id })))
+        return
       await jobs.slots.yieldSlot(id)
       this.#checked.delete(id)
     } catch (error) {

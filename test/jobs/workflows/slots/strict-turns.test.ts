@@ -1,5 +1,6 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { QueueOptions, RunContext } from '../../../../src/index.ts'
+import { LocalSteps } from '../../../../src/jobs/server/engines/local/jobs/local-steps.ts'
 import { setUp } from '../sim-world.ts'
 import { ACCOUNT, payments, waitForVeto } from './payments.ts'
 
@@ -56,6 +57,20 @@ describe('the doctor', () => {
     expect(details?.step_count).toBe(1)
     await fabric.advance(120_000)
     expect(await problems()).toEqual([])
+  })
+
+  it('leaves the slot with a stored run whose worker has not offered it', async () => {
+    const { suspend } = LocalSteps.prototype
+    const spy = vi.spyOn(LocalSteps.prototype, 'suspend')
+    onTestFinished(() => spy.mockRestore())
+    spy.mockImplementation(function (this: LocalSteps, claim, seen, wakeAt, given) {
+      const { yieldsSlot: _, ...wait } = given ?? { reason: 'a timer', sinceMs: 0, signals: [] }
+      return suspend.call(this, claim, seen, wakeAt, wait)
+    })
+    const { fabric, node, problems } = await problemsOf(APPROVAL, { strictTurns: false })
+    await problems()
+    const details = await fabric.settle(node.jobs.details('workflow.account', 'b'))
+    expect(details?.step_count).toBe(0)
   })
 
   it('follows a child, and only informs a workflow that has chosen strict turns', async () => {

@@ -36,7 +36,8 @@ export function storedWaitOf(
     names: kept,
     sinceMs: Math.round(since * 1000),
     signals: signals.map(waitName),
-    ...(yields_slot === true && config?.strict_turns === false && { yieldsSlot: true }),
+    ...(yields_slot === true &&
+      (config?.strict_turns === false ? { yieldsSlot: true } : { offersSlot: true })),
   }
 }
 
@@ -46,8 +47,9 @@ export function waitName(name: string): string {
 }
 
 /** Returns what a stored wait is for, also if it was stored without its kind. */
-export function causeOf({ kind, names, reason }: WaitCause): WaitCause {
-  return kind === undefined ? causeInWords(reason) : { reason, kind, names }
+export function causeOf({ kind, names, offersSlot, reason }: WaitCause): WaitCause {
+  if (kind === undefined) return causeInWords(reason)
+  return { reason, kind, names, ...(offersSlot && { offersSlot }) }
 }
 
 export function causeInColumns({
