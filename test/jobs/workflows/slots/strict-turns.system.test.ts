@@ -17,7 +17,7 @@ it.each(STORAGES)(
     const define = (run: RunContext): unknown => {
       if (run.id === 'a') return run.waitFor('go')
       if (run.id === 'b')
-        return run.step('wake', () => node.workflows.get('account', 'a').signal('go'))
+        return run.step('wake', () => node.workflows.get('account', 'a').signal('go', null))
       return Promise.all(['a', 'b'].map((id) => run.child(id, 'account', null, { ...ACCOUNT, id })))
     }
     await node.workflow('account', define, { queue: ONE_AT_A_TIME }).ready
