@@ -122,6 +122,9 @@ export function isCredentialRefusal(message: string): boolean {
 /** The reason with which the calls of a closed connection are aborted. */
 export const CALLER_DISCONNECTED = 'the caller disconnected'
 
+/** Follows the name of a queue that the sender's node does not know. */
+export const UNKNOWN_QUEUE_TEXT = 'not found in fabric catalog'
+
 /** The reason with which a node cancels a run at its deadline. Clients recognise this text. */
 export const RUN_TIMED_OUT = 'it has not ended within its timeoutMs'
 

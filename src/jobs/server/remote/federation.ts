@@ -22,6 +22,7 @@ import {
   queueRefusal,
   REFUSED_BY_CLUSTER_TEXT,
   type SizeLimit,
+  UNKNOWN_QUEUE_TEXT,
 } from '../../../core/wire/index.ts'
 import {
   type DeathRecord,
@@ -268,7 +269,7 @@ export class QueueFederation {
       this.#deps.missed?.(name)
       const names = this.#deps.catalog.list('queues').map(({ queue_name }) => queue_name)
       const nearest = nearestName(name, names, (other) => other !== name && isVisible(other))
-      return `Queue ${name} not found in fabric catalog; ${missingQueueHint(nearest)}`
+      return `Queue ${name} ${UNKNOWN_QUEUE_TEXT}; ${missingQueueHint(nearest)}`
     }
     if (cluster === clusterId)
       return entry === undefined ? queueRefusal('queue_not_found', name) : undefined

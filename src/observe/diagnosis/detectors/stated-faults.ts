@@ -18,6 +18,7 @@ import {
   jobWaitReason,
   type ProblemWork,
   queueOfStep,
+  UNKNOWN_QUEUE_TEXT,
   workflowQueue,
 } from '../../../core/wire/index.ts'
 import { answerBehindFailures, answerBehindTime } from '../accounts/answers.ts'
@@ -338,7 +339,12 @@ function toRules(degradation: Degradation, context: FaultContext, hasChild: bool
       effects: when(!isDeadline && isTrouble, faults.callsFailing(name)),
     }
   }
-  const refusal = when(series.operation === 'send' && isTrouble, faults.sendsRefused(name))
+  const isUnknown = degradation.error?.includes(UNKNOWN_QUEUE_TEXT) === true
+  const refusal = when(
+    series.operation === 'send' && isTrouble,
+    faults.sendsRefused(name),
+    ...when(isUnknown, ...nodes.map(faults.catalogIncomplete)),
+  )
   if (isInvalidSend(degradation)) return { causes: [], effects: refusal }
   const { causes, effects } = toRulesOfQueue(degradation, clusterId, { hasChild, isTraced })
   return { causes, effects: [...refusal, ...effects] }
