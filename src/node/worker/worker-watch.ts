@@ -56,8 +56,7 @@ export class WorkerWatch {
       deliverForMs: endMs - clock.monotonic(),
       muted: (problems) => this.#muted(storage, problems),
     })
-    for (const copy of this.#judge.takeTraceCopies())
-      await new BucketStore(storage, clock).add(copy)
+    await this.#judge.storeTraceCopies(new BucketStore(storage, clock))
   }
 
   /**

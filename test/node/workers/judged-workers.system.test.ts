@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
 import type { Problem } from '../../../src/core/wire/index.ts'
+import { BucketStore } from '../../../src/node/management/evidence/bucket-store.ts'
 import { CALL_LIMITS, type CallRecord } from '../../../src/node/management/workers/call-record.ts'
 import { WorkerJudge } from '../../../src/node/management/workers/worker-judge.ts'
 import { workerSourceOf } from '../../../src/node/management/workers/worker-source.ts'
@@ -406,6 +407,15 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
       traces: { bad: expect.any(String) },
     }
     expect(await problemsIn(120, clusterId)).toMatchObject([problem])
+    // The node must repeat the copy of the trace if its first write fails.
+    const { add } = BucketStore.prototype
+    const adding = vi.spyOn(BucketStore.prototype, 'add')
+    onTestFinished(() => adding.mockRestore())
+    adding.mockImplementation(function (this: BucketStore, write) {
+      if (write.shelf !== 'problems') return add.call(this, write)
+      adding.mockRestore()
+      return Promise.reject(new Error('the database is busy'))
+    })
     const node = await watch(clusterId)
     await vi.waitFor(async () => {
       expect(await node.problems()).toMatchObject([problem])

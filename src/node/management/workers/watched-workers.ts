@@ -101,8 +101,7 @@ export class WatchedWorkers {
       this.#called = calledInTime(judge.workers)
       this.#deps.queues()?.noteCalledWorkers(new Set(this.#called.flatMap(({ queues }) => queues)))
       this.#reportOwn()
-      const copies = judge.takeTraceCopies()
-      if (this.#mayWrite) for (const write of copies) await keeper.store?.add(write)
+      if (this.#mayWrite && keeper.store !== undefined) await judge.storeTraceCopies(keeper.store)
     } catch (error) {
       // A database that fails is a problem of its own.
       env.log.scope('core.persistence').debug(`the workers were not judged: ${errorLine(error)}`)

@@ -11,7 +11,7 @@ import type { Env } from '../../../core/base/index.ts'
 import { readIntact } from '../../../core/storage/index.ts'
 import { type Finding, graded, RECENT_SECONDS } from '../../../core/telemetry/index.ts'
 import type { WorkerCallRow, WorkerRow } from '../../../core/wire/index.ts'
-import type { BucketWrite } from '../evidence/buckets.ts'
+import type { BucketStore } from '../evidence/bucket-store.ts'
 import type { Place } from './about-worker.ts'
 import { CALLS_KEPT_SECONDS, type CallRecord, callIn, taskText } from './call-record.ts'
 import { findKilledCalls } from './killed-calls.ts'
@@ -89,11 +89,9 @@ export class WorkerJudge {
     }
   }
 
-  /**
-   * A caller that may write adds these to a `BucketStore`, or newer traces displace those named.
-   */
-  takeTraceCopies(): BucketWrite[] {
-    return this.#traces.takeCopies()
+  /** A caller that may write must call this, or newer traces displace those that are named. */
+  storeTraceCopies(store: BucketStore): Promise<void> {
+    return this.#traces.storeCopies(store)
   }
 
   async #judge(source: WorkerSource): Promise<Finding[]> {

@@ -5,6 +5,7 @@ import { type Clock, traceIdOf } from '../../../core/base/index.ts'
 import { type Finding, findingKey, type UsualTimes } from '../../../core/telemetry/index.ts'
 import type { KeptSpan } from '../../../core/wire/index.ts'
 import { PROBLEMS_KEPT_SECONDS, withSlowPart } from '../../../observe/diagnosis/index.ts'
+import type { BucketStore } from '../evidence/bucket-store.ts'
 import {
   type BucketWrite,
   bucketKey,
@@ -21,6 +22,8 @@ type Sources = Map<KeptSpan, Source>
 const SEARCH_PAUSE_SECONDS = 30
 /** Workers that store no traces must not cause a search every half minute for ever. */
 const SEARCHES_MAX = 5
+/** A judge that may not write never stores its copies. */
+const UNSTORED_MAX = 20
 
 export class WorkerTraces {
   readonly #clock: Clock
@@ -56,9 +59,15 @@ export class WorkerTraces {
     })
   }
 
-  /** Returns the writes that keep the latest chosen traces for as long as their problems. */
-  takeCopies(): BucketWrite[] {
-    return this.#copies.splice(0)
+  /**
+   * Makes the writes that keep the chosen traces for as long as their problems. If one rejects, the
+   * next call repeats it.
+   */
+  async storeCopies(store: BucketStore): Promise<void> {
+    for (const copy of this.#copies) {
+      await store.add(copy)
+      this.#copies = this.#copies.filter((other) => other !== copy)
+    }
   }
 
   async #search(findings: readonly Finding[], source: WorkerSource): Promise<void> {
@@ -67,7 +76,7 @@ export class WorkerTraces {
       ...(await this.#read(source, 'failures')),
       ...(await this.#read(source, 'samples')),
     ])
-    this.#copies = []
+    this.#copies = this.#copies.slice(-UNSTORED_MAX)
     for (const finding of findings) {
       const { badCases, since = 0 } = finding
       const inquiry = this.#inquiries.get(findingKey(finding))
