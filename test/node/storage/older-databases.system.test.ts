@@ -34,6 +34,8 @@ async function databaseOf(
   let heartbeats: NodeJS.Timeout | undefined
   onTestFinished(async () => {
     clearInterval(heartbeats)
+    // Statements run in order, so this waits for the heartbeats that are under way.
+    await session.query('SELECT')
     await Promise.all([session.end(), migrating.end()])
     await dispose()
   })
