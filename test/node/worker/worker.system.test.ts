@@ -393,12 +393,15 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
   })
 
   it('stays idle beside workers with other limits, and shortens their time when it starts', async () => {
-    const clusterId = newName()
+    // Overdue work of any cluster keeps all workers of a database busy, and other tests leave some.
+    await poolOf(server.url).query('CREATE DATABASE idle')
+    const databaseUrl = new URL('/idle', server.url).href
+    const [clusterId, pool] = [newName(), poolOf(databaseUrl)]
     const STORED = `SELECT value::json->'seconds' AS seconds FROM mpreg.pair
       WHERE namespace = 'retention of ' || $1`
-    const stored = async () => (await poolOf(server.url).query(STORED, [clusterId])).rows
+    const stored = async () => (await pool.query(STORED, [clusterId])).rows
     async function workerWith(options: DatabaseWorkerOptions) {
-      const worker = await newWorker({ clusterId, ...options })
+      const worker = await newWorker({ clusterId, databaseUrl, ...options })
       worker.workflow('echo', () => null)
       return worker
     }
