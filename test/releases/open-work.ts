@@ -3,7 +3,7 @@
  * replace nodes and workers in between.
  */
 import { Client } from 'pg'
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
 import type * as Mpreg from '../../src/index.ts'
 import { suspended } from '../jobs/workflows/flows.ts'
 import { type Family, type Link, namesOfChildren, QUICK_RETURN } from './open-workflows.ts'
@@ -221,8 +221,13 @@ async function openJobs(scene: Scene, queue: string, consumer: Mpreg.Client): Pr
     ({ payload }) => begun.add(payload) && released.promise.then(() => `page ${payload}`),
     { concurrency: 20, onError() {} },
   )
-  const first = await scene.client.submit(queue, 'one')
-  const second = await scene.client.submit(queue, 'two', { after: [first] })
+  // On a busy machine, a node may take longer to learn of a new queue than a send waits for that.
+  const submit = (payload: string, after?: Mpreg.Job[]) =>
+    vi.waitFor(() => scene.client.submit(queue, payload, { messageId: payload, after }), {
+      timeout: PATIENCE_MS,
+    })
+  const first = await submit('one')
+  const second = await submit('two', [first])
   await scene.client.workflows.start('printer', queue, { id: queue })
   await expect.poll(() => begun).toEqual(new Set(['one', 'of a run']))
   return async ({ client }) => {
