@@ -2,8 +2,9 @@
  * Work of every kind that is left open at one time and finished at another, so that a test can
  * replace nodes and workers in between.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Client } from 'pg'
-import { expect, vi } from 'vitest'
+import { expect } from 'vitest'
 import type * as Mpreg from '../../src/index.ts'
 import { suspended } from '../jobs/workflows/flows.ts'
 import { type Family, type Link, namesOfChildren, QUICK_RETURN } from './open-workflows.ts'
@@ -222,9 +223,11 @@ async function openJobs(scene: Scene, queue: string, consumer: Mpreg.Client): Pr
     { concurrency: 20, onError() {} },
   )
   // On a busy machine, a node may take longer to learn of a new queue than a send waits for that.
-  const submit = (payload: string, after?: Mpreg.Job[]) =>
-    vi.waitFor(() => scene.client.submit(queue, payload, { messageId: payload, after }), {
-      timeout: PATIENCE_MS,
+  const deadlineMs = Date.now() + PATIENCE_MS
+  const submit = (payload: string, after?: Mpreg.Job[]): Promise<Mpreg.Job> =>
+    scene.client.submit(queue, payload, { after }).catch((error: Error) => {
+      if (!error.message.includes('QueueNotFoundError') || Date.now() > deadlineMs) throw error
+      return sleep(100).then(() => submit(payload, after))
     })
   const first = await submit('one')
   const second = await submit('two', [first])
