@@ -92,3 +92,50 @@ it.each([false, true])(
     expect(abroad.map((queue) => queue?.statistics().current_queue_size)).toEqual([0, 1])
   },
 )
+
+const WITNESSES = [false, true].flatMap((hasHub) =>
+  [false, true].map((restartsAbroad) => ({ hasHub, restartsAbroad })),
+)
+
+it.each(WITNESSES)(
+  'also if no running node of the cluster has ever seen the queue: %o',
+  async ({ hasHub, restartsAbroad }) => {
+    const HUB = 3
+    const fabric = await createTestFabric({
+      nodes: hasHub ? 4 : 3,
+      seed: 1,
+      start: false,
+      disks: true,
+      settings: (index) => ({
+        clusterId: ['west', 'east', 'east', 'core'][index] as string,
+        federationConfig: { federationMode: 'permissive_bridging' },
+        peers: hasHub || index === ABROAD ? [] : [`ws://n${ABROAD}:7000`],
+        ...(hasHub && { fabricHubs: [`ws://n${HUB}:7000`] }),
+        ...(index !== WEB && { persistenceConfig: { mode: 'memory' } }),
+      }),
+    })
+    onTestFinished(() => fabric.close())
+    const abroad = hasHub ? [HUB, ABROAD] : [ABROAD]
+    for (const index of [...abroad, WORKER]) await fabric.start(index)
+    for (const name of ['mails', 'only-abroad'])
+      await fabric.settle(fabric.node(ABROAD).declareQueue(name))
+    await fabric.settle(fabric.node(WORKER).declareQueue('mails'))
+    await fabric.advance(10_000)
+    await fabric.crash(WORKER)
+    await fabric.advance(600_000)
+    if (restartsAbroad) for (const index of abroad) await fabric.restart(index)
+    await fabric.advance(10_000)
+
+    await fabric.start(WEB)
+    const web = fabric.node(WEB)
+    const sent: Promise<unknown>[] = []
+    for (const afterMs of [...Array(50).fill(1), 1_000, 10_000]) {
+      sent.push(Promise.allSettled([web.send('mails', 1), web.submit('mails', 2)]))
+      await fabric.advance(afterMs)
+    }
+    await fabric.settle(Promise.all(sent))
+    await fabric.settle(web.send('only-abroad', 1))
+    const queues = ['mails', 'only-abroad'].map((name) => fabric.node(ABROAD).queues?.get(name))
+    expect(queues.map((queue) => queue?.statistics().current_queue_size)).toEqual([0, 1])
+  },
+)

@@ -4,7 +4,9 @@
  * queue must not get this cluster's work, nor lose its own to this cluster's consumers, unless the
  * call names its cluster.
  *
- * A node that starts while a queue is down has never seen it, so its siblings tell it their names.
+ * A node that starts while a queue is down has never seen it, so the others tell it the names when
+ * they link. That includes the nodes of other clusters and the hubs: all of its siblings may be
+ * down or new, but a node through which it finds a foreign queue is running.
  */
 import type { FabricHost } from '../../../cluster/contract/index.ts'
 import type { Catalog } from '../../../cluster/fabric/index.ts'
@@ -29,9 +31,9 @@ export interface OwnQueueNamesDeps {
   keys(): NodeStorage['keys'] | undefined
 }
 
-/** The storage namespace, whose keys are the names. */
-const NAMES = 'queue.own_names'
-/** Beyond this number, the name that was learned first is forgotten. */
+/** The storage namespace, with one key for each name of each cluster. */
+const NAMES = 'queue.cluster_names'
+/** Beyond this number for one cluster, the name that was learned first is forgotten. */
 const NAMES_MAX = 100_000
 const NAMES_PER_FRAME = 200
 /** These functions use a queue that their call does not name. */
@@ -44,7 +46,8 @@ const IMPLIED_QUEUES: Readonly<Record<string, string>> = {
 
 export class OwnQueueNames {
   readonly #deps: OwnQueueNamesDeps
-  readonly #names = new Set<string>()
+  /** The names by cluster. Those of other clusters are kept only to tell them to their nodes. */
+  readonly #names = new Map<string, Set<string>>()
   /** The names are stored and shared only once another cluster has been seen. */
   #isFederated = false
   readonly stop: Cancel
@@ -54,8 +57,7 @@ export class OwnQueueNames {
     for (const entry of deps.catalog.list('queues')) this.note(entry)
     this.stop = deps.catalog.observe(({ delta }) => {
       for (const entry of delta.queues) this.note(entry)
-      if (!this.#isFederated && delta.nodes.some(({ cluster_id }) => cluster_id !== deps.clusterId))
-        this.#federate()
+      if (delta.nodes.some(({ cluster_id }) => cluster_id !== deps.clusterId)) this.#federate()
     })
   }
 
@@ -63,37 +65,46 @@ export class OwnQueueNames {
   async restore(): Promise<void> {
     const { env, keys } = this.#deps
     const stored = (await keys()?.list(NAMES, '', env.clock.wall() * 1000)) ?? []
-    const names = stored.map(({ key }) => key)
-    for (const name of names) this.#names.add(name)
-    this.#tell(names)
+    if (stored.length === 0) return
+    this.#federate()
+    for (const { key } of stored) {
+      const [cluster, name] = JSON.parse(key) as [string, string]
+      this.#namesOf(cluster).add(name)
+    }
+    this.#tellAll()
   }
 
   linked(nodeId: string): void {
-    if (this.#isFederated) this.#tell([...this.#names], [nodeId])
+    const { clusterId, links } = this.#deps
+    if (this.#isFederated) this.#tellAll([nodeId])
+    else if (links.clusterOf(nodeId) !== clusterId) this.#federate()
   }
 
   /**
-   * Learns the names of a sibling, and passes the new ones on.
+   * Learns names from another node, and passes the new ones on.
    * @throws {FrameError} If the payload is invalid.
    */
   receive(from: string, payload: unknown): void {
-    if (!this.#isSibling(from)) return
-    if (!this.#isFederated) this.#federate()
+    const { cluster_id: cluster, names } = readQueueNames(payload)
+    const { clusterId, links } = this.#deps
+    if (cluster !== clusterId && links.clusterOf(from) !== clusterId) return
+    this.#federate()
+    const known = this.#namesOf(cluster)
     // These names displace none, or full nodes would tell each other the same ones for ever.
-    const names = readQueueNames(payload)
-      .filter((name) => !this.#names.has(name))
-      .slice(0, Math.max(0, NAMES_MAX - this.#names.size))
-    for (const name of names) this.#add(name)
-    this.#tell(names)
+    const added = names
+      .filter((name) => !known.has(name))
+      .slice(0, Math.max(0, NAMES_MAX - known.size))
+    for (const name of added) this.#add(cluster, name)
+    this.#tell(cluster, added)
   }
 
   note({ cluster_id: cluster, queue_name: name }: QueueEntry): void {
-    if (cluster === this.#deps.clusterId && !this.#names.has(name)) this.#add(name)
+    if (!this.#namesOf(cluster).has(name)) this.#add(cluster, name)
   }
 
   has(name: string): boolean {
     const { catalog, clusterId } = this.#deps
-    return this.#names.has(name) || catalog.queues(name, clusterId).length > 0
+    return this.#namesOf(clusterId).has(name) || catalog.queues(name, clusterId).length > 0
   }
 
   /** Whether a command is about one of these queues, and names no other cluster. */
@@ -106,44 +117,57 @@ export class OwnQueueNames {
     return typeof queue === 'string' && cluster === clusterId && this.has(queue)
   }
 
-  #federate(): void {
-    this.#isFederated = true
-    for (const name of this.#names) this.#store(name)
-    this.#tell([...this.#names])
+  #namesOf(cluster: string): Set<string> {
+    return this.#names.getOrInsertComputed(cluster, () => new Set())
   }
 
-  #add(name: string): void {
-    this.#names.add(name)
-    if (this.#isFederated) this.#store(name)
-    if (this.#names.size <= NAMES_MAX) return
-    const [oldest = ''] = this.#names
-    this.#names.delete(oldest)
+  #federate(): void {
+    if (this.#isFederated) return
+    this.#isFederated = true
+    for (const [cluster, names] of this.#names) for (const name of names) this.#store(cluster, name)
+    this.#tellAll()
+  }
+
+  #add(cluster: string, name: string): void {
+    const names = this.#namesOf(cluster).add(name)
+    if (this.#isFederated) this.#store(cluster, name)
+    if (names.size <= NAMES_MAX) return
+    const [oldest = ''] = names
+    names.delete(oldest)
     this.#deps
       .keys()
-      ?.remove(NAMES, oldest)
+      ?.remove(NAMES, keyOf(cluster, oldest))
       .catch(() => {})
   }
 
-  #tell(names: readonly string[], nodes = this.#deps.links.connected()): void {
-    const siblings = nodes.filter((node) => this.#isSibling(node))
-    for (let at = 0; at < names.length; at += NAMES_PER_FRAME) {
-      const frame = queueNamesFrame(names.slice(at, at + NAMES_PER_FRAME))
-      for (const node of siblings) this.#deps.links.send(node, frame)
+  #tellAll(nodes?: readonly string[]): void {
+    for (const [cluster, names] of this.#names) this.#tell(cluster, [...names], nodes)
+  }
+
+  /** Siblings learn the names of all clusters, and other nodes only those of their own. */
+  #tell(cluster: string, names: readonly string[], nodes?: readonly string[]): void {
+    const { clusterId, links } = this.#deps
+    const listeners = (nodes ?? links.connected()).filter((node) => {
+      const theirs = links.clusterOf(node)
+      return (theirs === clusterId || theirs === cluster) && links.has(node, 'queue-names/1')
+    })
+    for (let at = 0; listeners.length > 0 && at < names.length; at += NAMES_PER_FRAME) {
+      const frame = queueNamesFrame(cluster, names.slice(at, at + NAMES_PER_FRAME))
+      for (const node of listeners) links.send(node, frame)
     }
   }
 
-  #isSibling(nodeId: string): boolean {
-    const { clusterId, links } = this.#deps
-    return links.has(nodeId, 'queue-names/1') && links.clusterOf(nodeId) === clusterId
-  }
-
   /** A failed write is ignored, because this run of the node still knows the name. */
-  #store(name: string): void {
+  #store(cluster: string, name: string): void {
     this.#deps
       .keys()
-      ?.put(NAMES, name, 'true', null)
+      ?.put(NAMES, keyOf(cluster, name), 'true', null)
       .catch(() => {})
   }
+}
+
+function keyOf(cluster: string, name: string): string {
+  return JSON.stringify([cluster, name])
 }
 
 function argumentOf({ args, fun, kwargs }: Command, parameter: string): unknown {
