@@ -482,8 +482,8 @@ export class RunningProposals implements System<NodeProposals> {
 
   /**
    * A node that knows no other would be a majority by itself.
-   * @throws {ProposalError} If it had others before its restart, or one of its seeds may lead to
-   *   them.
+   * @throws {ProposalError} If it had others before its restart, if it is in production and has no
+   *   storage that could tell, or if one of its seeds may lead to others.
    */
   #checkClusterIsKnown(): void {
     const { catalog, links, nodeId } = this.#joined()
@@ -493,7 +493,7 @@ export class RunningProposals implements System<NodeProposals> {
     if (catalog.nodes({ clusterId }).some(({ node_id }) => node_id !== nodeId)) return
     const foreign = links.connected().filter((id) => links.clusterOf(id) !== clusterId)
     const hasSeedsLeft = this.#seeds.difference(new Set([nodeId])).size > foreign.length
-    if (hasSeedsLeft || this.#formerSize.size > 1)
+    if (hasSeedsLeft || this.#formerSize.size > 1 || this.#host.refusesQueues)
       throw new ProposalError(
         'this node has not joined its cluster, so it cannot know how many votes are needed: propose again once it has reached its peers, or pass majority: false to let it decide alone',
       )

@@ -145,3 +145,20 @@ it('the nodes of a test fabric hold queues', async () => {
   await fabric.settle(fabric.node(0).declareQueue('mails'))
   expect(queuesOf(fabric.node(0))).toEqual(['mails'])
 })
+
+describe('a proposal in production', () => {
+  it('is refused by a lone node without a storage, which may have had peers before', async () => {
+    const { proposals } = await started({ enableProposals: true })
+    proposals?.judge('quota', () => true)
+    expect(() => proposals?.propose('quota', 1)).toThrow('has not joined its cluster')
+    const alone = await proposals?.propose('quota', 2, { majority: false }).ended
+    expect(alone?.status).toBe('committed')
+  })
+
+  it('is decided by a lone node whose storage shows that it has had no peers', async () => {
+    const persistenceConfig = { dataDir: folder() }
+    const { proposals } = await started({ enableProposals: true, persistenceConfig })
+    proposals?.judge('quota', () => true)
+    expect((await proposals?.propose('quota', 1).ended)?.status).toBe('committed')
+  })
+})
