@@ -12,8 +12,8 @@ services:
     depends_on:
       database:
         condition: service_healthy
-    # Running handlers get 30 seconds, running calls another 30, and 15 are a margin.
-    stop_grace_period: 75s
+    # Running handlers, the drain and the last calls get 30 seconds each, and 15 are a margin.
+    stop_grace_period: 105s
     environment:
       MPREG_DATABASE_URL: postgres://mpreg:${POSTGRES_PASSWORD:?}@database/mpreg?sslmode=disable
       MPREG_PORT: '7400'

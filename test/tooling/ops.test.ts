@@ -78,6 +78,9 @@ it('every file gives a node more time to stop than it needs to drain and to fini
   for (const name of Object.keys(files) as (keyof typeof files)[]) {
     // An image cannot set its own timeout.
     const callSeconds = name === 'container' ? 0 : 30
-    expect(stops[name], name).toBeGreaterThan(numberIn(textOf(name), drainSeconds) + callSeconds)
+    // These files may run an application, whose handlers finish before the drain begins.
+    const handlerSeconds = name === 'replicas' || name === 'systemd' ? 30 : 0
+    const neededSeconds = handlerSeconds + numberIn(textOf(name), drainSeconds) + callSeconds
+    expect(stops[name], name).toBeGreaterThan(neededSeconds)
   }
 })

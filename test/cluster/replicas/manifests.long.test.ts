@@ -105,7 +105,9 @@ describe.runIf(has('helm', 'kubectl', 'kube-apiserver', 'etcd'))('Kubernetes', (
       port: 7400,
       monitoringPort: 7480,
     })
-    expect(before.spec.terminationGracePeriodSeconds).toBeGreaterThan(2 * settings.drainSeconds)
+    expect(before.spec.terminationGracePeriodSeconds).toBeGreaterThan(
+      2 * settings.drainSeconds + 30,
+    )
 
     const patch = JSON.stringify({ stringData: { 'monitoring-token': 'new' } })
     await api.run('kubectl', ['patch', 'secret/mpreg', where, `--patch=${patch}`])

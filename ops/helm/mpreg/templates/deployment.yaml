@@ -31,8 +31,8 @@ spec:
       serviceAccountName: {{ include "mpreg.text" . | quote }}
       {{- end }}
       automountServiceAccountToken: false
-      # Running handlers get at least 30 seconds, and draining follows them.
-      terminationGracePeriodSeconds: {{ add (max .Values.drainSeconds 30) .Values.drainSeconds 15 }}
+      # Running handlers get at least 30 seconds. The drain follows, and then 30 seconds for the last calls.
+      terminationGracePeriodSeconds: {{ add (max .Values.drainSeconds 30) .Values.drainSeconds 45 }}
       securityContext: {{ toJson .Values.podSecurityContext }}
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
