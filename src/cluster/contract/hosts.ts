@@ -176,6 +176,8 @@ export interface FabricHost {
    * other cluster has them.
    */
   avoid(clusterId: string, isAvoided: boolean): void
+  /** Returns whether the first dial of each configured peer and hub has ended. */
+  hasTriedSeeds(): boolean
   /** Returns the linked, live nodes of this cluster that run this implementation. */
   siblings(): readonly string[]
   /** Returns why another cluster may not use a function on this node, or undefined if it may. */

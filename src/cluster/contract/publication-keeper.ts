@@ -9,6 +9,11 @@ export type PublicationOutcome = Promise<QueueRefusal | undefined>
 
 export interface PublicationKeeper {
   /**
+   * Returns undefined unless the node has just started, and does not know yet what other nodes
+   * store. The promise resolves when it does, or after a few seconds.
+   */
+  learning(): Promise<void> | undefined
+  /**
    * Called before a publication is delivered. Returns undefined if no other node has to store it.
    * Otherwise its copies must ask for receipts.
    */

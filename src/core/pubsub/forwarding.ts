@@ -28,13 +28,13 @@ import {
   type FabricHeaders,
   type FabricMessage,
   FrameError,
+  type LimitQuestion,
   type Message,
   messageObject,
   NO_HEADERS_TEXT,
   parseFrame,
   type RawJson,
   renderMessage,
-  type SizeLimit,
   traceContextIn,
   withTraceContext,
 } from '../wire/index.ts'
@@ -42,6 +42,7 @@ import { Copies } from './copies.ts'
 import { Copy, CopyBatches, type ForwardingLinks, type RefusedCopies } from './copy-batches.ts'
 import { topicProblem } from './exchange.ts'
 import { nodeToken, TOKEN_LENGTH } from './node-token.ts'
+import type { Hops } from './path-limits.ts'
 import { askingForReceipts, type PublicationOrigin, receiptAddress } from './receipts.ts'
 import { type ReplyRoute, ReplyRoutes } from './reply-routes.ts'
 import { messageKey } from './seen-messages.ts'
@@ -111,7 +112,7 @@ export interface PubsubForwardingDeps extends RefusedCopies {
      * list. The list is empty if no hub is linked or no such subscriber wants the topic. This
      * function is omitted if the catalog lists all subscribers.
      */
-    readonly hubsFor?: (topic: string) => readonly string[]
+    readonly hubsFor?: (topic: string, isRouted?: boolean) => readonly string[]
     /** Called when a message from a neighbour has no subscriber on this node or beyond it. */
     readonly unwanted?: (from: string, topic: string) => void
   }
@@ -173,7 +174,7 @@ interface Inbound {
   /** The nodes that the sender delegated to this node, encoded by {@link servedText}. */
   readonly left: string | undefined
   /**
-   * Whether this is the first copy received. If not, only the delegated nodes still need the
+   * Whether this copy is relayed like a first one. If not, only the delegated nodes still need the
    * message.
    */
   readonly isNew: boolean
@@ -283,16 +284,25 @@ export class PubsubForwarding {
     return plan.reason
   }
 
-  /** Returns the lowest size limit among the links on which a publication would leave this node. */
-  sizeLimitFor(topic: string): SizeLimit | undefined {
-    let lowest: SizeLimit | undefined
-    for (const target of this.#plans.for(topic).targets) {
-      const hop = this.#links.isConnected(target.nodeId) ? target.nodeId : this.#hopTo(target)
-      const limit = hop === undefined ? undefined : this.#links.sizeLimit?.(hop)
-      if (limit !== undefined && limit.bytesMax < (lowest?.bytesMax ?? Number.POSITIVE_INFINITY))
-        lowest = limit
+  /**
+   * Returns the neighbours that would get a publication from this node (see path-limits.ts).
+   * @param asked The question of a neighbour. It is undefined if the publication begins here.
+   */
+  hopsOf(topic: string, asked?: LimitQuestion): Hops {
+    const { ownToken, targets } = this.#plans.for(topic)
+    const path = [...(asked?.path ?? []), this.#nodeId]
+    const neighbours = new Map<string, string[]>()
+    for (const target of targets) {
+      const { nodeId } = target
+      const isLeftOut = asked?.nodes?.includes(nodeId) === false || asked?.except.includes(nodeId)
+      if (isLeftOut || path.includes(nodeId)) continue
+      const hop = this.#links.isConnected(nodeId) ? nodeId : this.#hopTo(target, path)
+      if (hop === undefined || path.includes(hop) || !this.#links.isConnected(hop)) continue
+      const beyond = neighbours.getOrInsert(hop, [])
+      if (hop !== nodeId) beyond.push(nodeId)
     }
-    return lowest
+    const hubs = (asked === undefined && this.#hubs?.hubsFor?.(topic, true)) || NO_HUBS
+    return { isWantedHere: ownToken !== undefined, neighbours, hubs }
   }
 
   /**
@@ -353,28 +363,38 @@ export class PubsubForwarding {
 
   /** @param read The decoded message, or undefined if it is malformed. */
   #receive(from: string, headers: FabricHeaders, read: ReadMessage | undefined): Reception {
-    const reception = this.#deliverAndRelay(from, headers, read)
+    const origin = receiptAddress(headers, from)
+    const reception = this.#deliverAndRelay(from, headers, read, origin !== undefined)
     this.#received[reception]++
-    const origin = reception === 'loop' ? undefined : receiptAddress(headers, from)
-    if (origin !== undefined && read !== undefined) this.#onReceiptWanted?.(read.message, origin)
+    if (origin !== undefined && read !== undefined && reception !== 'loop')
+      this.#onReceiptWanted?.(read.message, origin)
     return reception
   }
 
-  #deliverAndRelay(from: string, headers: FabricHeaders, read: ReadMessage | undefined): Reception {
+  #deliverAndRelay(
+    from: string,
+    headers: FabricHeaders,
+    read: ReadMessage | undefined,
+    wantsReceipts: boolean,
+  ): Reception {
     if (headers.routing_path.includes(this.#nodeId)) return 'loop'
     if (read === undefined) return 'malformed'
     const { message, replyTo } = read
     const isNew = this.#seen.add(messageKey(message))
     const left = readLeft(headers.metadata)
-    if (!isNew && left === undefined) return 'duplicate'
+    // A publisher may ask for receipts only in a second copy, which must reach the queues too.
+    const isRelayed = isNew || (wantsReceipts && this.#seen.add(`${messageKey(message)} again`))
+    if (!isRelayed && left === undefined) return 'duplicate'
     const trace = this.#tracer && traceContextIn(headers.metadata)
     const deliveries = isNew ? this.#deliverHere(message, trace) : 0
     this.#counts.deliveries += deliveries
     if (isNew && replyTo !== undefined) this.#learnReplyRoute(replyTo, from, headers)
-    if (this.#relay(message, { from, headers, left, isNew }, trace)) {
+    const failedBefore = this.#batches.counts.copies_failed
+    if (this.#relay(message, { from, headers, left, isNew: isRelayed }, trace)) {
       this.#counts.relayed++
       if (deliveries === 0) this.#counts.transits++
-    } else if (deliveries === 0 && isNew) this.#hubs?.unwanted?.(from, message.topic)
+    } else if (deliveries === 0 && isNew && this.#batches.counts.copies_failed === failedBefore)
+      this.#hubs?.unwanted?.(from, message.topic)
     return isNew ? 'delivered' : 'duplicate'
   }
 
@@ -418,7 +438,8 @@ export class PubsubForwarding {
     wantsReceipts = false,
   ): number {
     const reply = this.#replyTarget(message.topic, plan)
-    const hubs = (inbound === undefined && this.#hubs?.hubsFor?.(message.topic)) || NO_HUBS
+    const hubs =
+      (inbound === undefined && this.#hubs?.hubsFor?.(message.topic, wantsReceipts)) || NO_HUBS
     if (plan.targets.length === 0 && reply === undefined && hubs.length === 0) return 0
     const served = inbound && readServed(inbound.headers.metadata)
     const left = tokensOf(inbound?.left)
@@ -500,9 +521,9 @@ export class PubsubForwarding {
     } else copies.addHop(hop, token)
   }
 
-  #hopTo(target: TopicTarget): string | undefined {
+  #hopTo(target: TopicTarget, path: string[]): string | undefined {
     const headers = this.#routes.nextHeaders(undefined, '')
-    return headers && this.#routes.nextHop(target, headers)
+    return headers && this.#routes.nextHop(target, { ...headers, routing_path: path })
   }
 
   #canWait({ clusterId, nodeId }: Pick<TopicTarget, 'nodeId' | 'clusterId'>): boolean {

@@ -24,6 +24,7 @@ export {
   type PubsubForwardingSnapshot,
   type Reception,
 } from './forwarding.ts'
+export { type LinkLimit, PathLimits } from './path-limits.ts'
 export { OwnMembers } from './presence/own-members.ts'
 export type { PresenceLinks } from './presence/presence-links.ts'
 export { TopicWatches } from './presence/topic-watches.ts'

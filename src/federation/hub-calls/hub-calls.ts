@@ -121,12 +121,14 @@ export function createHubCalls(deps: HubCallsDeps) {
     /**
      * Returns the hubs that get a publication. The list is empty if no hub is linked, or if no
      * other cluster subscribes to the topic.
+     * @param isRouted Whether a queue is known to want the topic, which a hub may have denied a
+     *   moment ago.
      */
-    hubsFor(topic: string) {
+    hubsFor(topic: string, isRouted = false) {
       const all = hubs.publicationHubs()
       // Hubs that are partitioned from each other do not know the subscriptions of each other's
       // clusters, so an unwanted topic is skipped only when there is a single hub to send to.
-      return all.length === 1 && unwanted.has(topic) ? NO_HUBS : all
+      return all.length === 1 && !isRouted && unwanted.has(topic) ? NO_HUBS : all
     },
     /** Handles the notices that hubs send to their leaves. */
     receive(from: string, { payload }: Frame) {

@@ -29,6 +29,7 @@ export {
   type RawArgument,
 } from './queue-parameters.ts'
 export * from './queue-payloads.ts'
+export * from './queue-routes.ts'
 export * from './read-output-news.ts'
 export * from './run-answers.ts'
 export type * from './run-export.ts'

@@ -2,7 +2,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Gap } from '../../../src/client.ts'
-import { PubsubForwarding } from '../../../src/core/pubsub/forwarding.ts'
+import { PathLimits } from '../../../src/core/pubsub/path-limits.ts'
 import type { SettingsInput } from '../../../src/core/settings/index.ts'
 import type { Connection } from '../../../src/core/transport/index.ts'
 import { connectWith } from '../../../src/node/client/client.ts'
@@ -256,7 +256,7 @@ describe('a subscriber with a backlog', () => {
       await subscribe()
       await fabric.advance(1_000)
       // A node that has yet to open a link does not know its limit, and so accepts the message.
-      const limit = vi.spyOn(PubsubForwarding.prototype, 'sizeLimitFor').mockReturnValue(undefined)
+      const limit = vi.spyOn(PathLimits.prototype, 'ofFirstHops').mockReturnValue(undefined)
       onTestFinished(() => limit.mockRestore())
       for (let n = 0; n < 3; n++) {
         fabric.node(1).publish('news.a', 'x'.repeat(2 ** 20))

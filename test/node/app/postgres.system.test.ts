@@ -240,6 +240,38 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
     ])
   })
 
+  it('keep the route of a queue while all its nodes are down, until it is deleted', async () => {
+    const startPlain = async (peers: string[]) => {
+      const plain = { host: '127.0.0.1', port: 0, clusterId, logLevel: 'CRITICAL' } as const
+      const node = await createNode({ ...plain, peers })
+      running.push(node)
+      await node.start()
+      return node
+    }
+    const web = await startPlain([])
+    const peers = [web.url]
+    const ada = await start('Ada', { peers })
+    await ada.declareQueue('orders')
+    await ada.anywhere.queues.routeTopic('orders.#', 'orders')
+    await web.publishAndWait('orders.new', 1)
+    await ada.stop()
+    const refused = { code: 'operation_refused', message: expect.stringContaining('orders') }
+    await expect(web.publishAndWait('orders.new', 'lost')).rejects.toMatchObject(refused)
+    const late = await startPlain(peers)
+    await expect(late.publishAndWait('orders.new', 'lost')).rejects.toMatchObject(refused)
+
+    const alone = await start('Alone')
+    await alone.publishAndWait('orders.new', 2)
+    await alone.stop()
+    const bob = await start('Bob', { peers })
+    await vi.waitFor(() => late.publishAndWait('orders.new', 3), 10_000)
+    const waiting = await bob.anywhere.queues.peek('orders')
+    expect(waiting.map(({ payload }) => payload)).toEqual([1, 2, 3])
+    await bob.call('queue_delete', 'orders')
+    await bob.stop()
+    for (const node of [web, late]) await vi.waitFor(() => node.publishAndWait('orders.new', 4))
+  })
+
   it('list a queue once, and explain which node delivered to which consumer', async () => {
     const ada = await start('Ada')
     const bob = await start('Bob', { peers: [ada.url] })

@@ -45,6 +45,8 @@ export type PeerExtension =
   | 'queue-news/1'
   | 'output/1'
   | 'queue-names/1'
+  | 'queue-routes/1'
+  | 'limits/1'
   | 'batches/1'
   | 'hub/1'
   | 'leaf/1'
@@ -68,6 +70,8 @@ export const PEER_EXTENSIONS: readonly PeerExtension[] = [
   'queue-news/1',
   'output/1',
   'queue-names/1',
+  'queue-routes/1',
+  'limits/1',
 ]
 
 export type LinkKind = 'dialed' | 'accepted'

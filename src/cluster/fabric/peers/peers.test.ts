@@ -368,6 +368,8 @@ describe('accepting a peer', () => {
         'queue-news/1',
         'output/1',
         'queue-names/1',
+        'queue-routes/1',
+        'limits/1',
       ],
     })
     expect(peer.frames[1]).toEqual({

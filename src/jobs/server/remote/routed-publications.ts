@@ -21,12 +21,12 @@ import { receiptPayloads } from '../../wire/index.ts'
 import { publicationKey } from '../registry/publication-key.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { RouteOutcome } from '../registry/topic-routes.ts'
-import type { AnnouncedRoutes } from './announced-routes.ts'
+import type { RouteReports } from './route-reports.ts'
 
 export interface RoutedPublicationsDeps {
   readonly env: Pick<Env, 'random' | 'timers'>
   readonly fabric: Pick<FabricHost, 'nodeId' | 'router'>
-  readonly announced: AnnouncedRoutes
+  readonly reports: RouteReports
   /** Returns undefined while the node's queues are off. */
   queues(): QueueRegistry | undefined
 }
@@ -59,12 +59,21 @@ export class RoutedPublications implements PublicationKeeper {
     this.#deps = deps
   }
 
+  learning(): Promise<void> | undefined {
+    return this.#deps.reports.learning()
+  }
+
   expectReceipts(message: Message): PublicationOutcome | undefined {
-    const { announced, fabric, queues } = this.#deps
-    const routed = announced.queuesOf(message.topic)
+    const { fabric, queues, reports } = this.#deps
+    const routed = reports.routes.queuesOf(message.topic)
     if (routed.length === 0) return undefined
-    const isServing = queues()?.isClosed === false
-    const elsewhere = routed.filter(({ nodes }) => !(isServing && nodes.includes(fabric.nodeId)))
+    const own = queues()?.isClosed === false ? queues() : undefined
+    // A drained node fills a queue in PostgreSQL without announcing it.
+    const elsewhere = routed.filter(
+      ({ isForeign, name, nodes }) =>
+        !(own && nodes.includes(fabric.nodeId)) &&
+        (isForeign || own?.get(name)?.shared === undefined || own.routes.of(name).length === 0),
+    )
     const [first] = elsewhere
     if (first === undefined) return undefined
     for (const { name, nodes } of elsewhere) {

@@ -81,12 +81,12 @@ const ELSEWHERE = 'queue.elsewhere'
  */
 const DELETED = 'queue.deleted'
 const REMEMBERED_MAX = 10_000
-const IN_MEMORY_MS = 10 * 60_000
+export const IN_MEMORY_MS = 10 * 60_000
 /** How long a deletion is remembered, in case the deleted queue comes back. */
 const DELETED_MS = 365 * 86_400_000
 /** How long the doctor reports stranded messages while another queue serves their name. */
 const STRANDED_MS = 3_600_000
-const LEFT: readonly string[] = ['node_departed', 'node_left']
+export const LEFT: readonly string[] = ['node_departed', 'node_left']
 
 export class UnavailableQueues {
   readonly #deps: UnavailableQueuesDeps

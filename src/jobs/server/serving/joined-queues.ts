@@ -8,7 +8,6 @@ import type { QueueStorage } from '../../storage/index.ts'
 import { type QueueSendOptions, readOutputNews, tagsIn } from '../../wire/index.ts'
 import { queueStorageOf } from '../front/queue-storage.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
-import { AnnouncedRoutes } from '../remote/announced-routes.ts'
 import { VOTE_TOPICS } from '../remote/cross-cluster/constants.ts'
 import { explainDispatch } from '../remote/cross-cluster/explain-dispatch.ts'
 import { QueueFederation } from '../remote/federation.ts'
@@ -24,6 +23,7 @@ import {
 import { OnDemandSends } from '../remote/on-demand-sends.ts'
 import { OwnQueueNames } from '../remote/own-queue-names.ts'
 import type { AnnouncedQueues } from '../remote/queue-directory.ts'
+import { RouteReports } from '../remote/route-reports.ts'
 import { RECEIPT_TOPIC, RoutedPublications } from '../remote/routed-publications.ts'
 import { UnavailableQueues, type UnavailableReport } from '../remote/unavailable-queues.ts'
 import { WakeupBroadcaster } from '../remote/wakeup-broadcaster.ts'
@@ -65,7 +65,7 @@ export class JoinedQueues {
   readonly #joinedMs: number
   readonly absent: UnavailableQueues
   readonly ownNames: OwnQueueNames
-  readonly #routes: AnnouncedRoutes
+  readonly #reports: RouteReports
   readonly #publications: RoutedPublications
   readonly federation: QueueFederation
   readonly clusters: OnDemandSends
@@ -99,14 +99,14 @@ export class JoinedQueues {
       storage: () => (served()?.claims === undefined ? undefined : served()?.storage()),
       remembered: (entry) => {
         this.ownNames.note(entry)
-        this.#routes.note(entry)
+        this.#reports.routes.note(entry)
       },
     })
-    this.#routes = new AnnouncedRoutes(clusterId, fabric, this.absent)
+    this.#reports = new RouteReports(env, clusterId, fabric)
     this.#publications = new RoutedPublications({
       env,
       fabric,
-      announced: this.#routes,
+      reports: this.#reports,
       queues: () => served()?.registry,
     })
     this.#withdrawn = new WithdrawnQueues(catalog, host)
@@ -213,6 +213,7 @@ export class JoinedQueues {
       staysInCluster: (command) => this.ownNames.concerns(command),
       frames: {
         'fabric-queue-names': (from, { payload }) => this.ownNames.receive(from, payload),
+        'fabric-queue-routes': (from, { payload }) => this.#reports.receive(from, payload),
         'fabric-queue-news': (from, { payload }) => this.#wakeups?.receive(from, payload),
         'fabric-output': (from, { payload }) =>
           this.#served()?.outputs.receive(from, readOutputNews(payload)),
@@ -241,7 +242,7 @@ export class JoinedQueues {
     this.#stopping.abort()
     this.absent.close()
     this.ownNames.stop()
-    this.#routes.stop()
+    this.#reports.stop()
     this.#publications.close()
     this.lost.stop()
     this.#withdrawn.stop()
@@ -267,6 +268,7 @@ export class JoinedQueues {
 
   #linked(nodeId: string, isUp: boolean): void {
     this.#wakeups?.linked(nodeId, isUp)
+    this.#reports.linked(nodeId, isUp)
     if (!isUp) {
       this.federation.linkLost(nodeId)
       return

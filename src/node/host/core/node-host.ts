@@ -10,7 +10,7 @@ import { presenceSystem } from '../../../cluster/presence/system.ts'
 import type { NodeUsers } from '../../../cluster/users/index.ts'
 import { usersSystem } from '../../../cluster/users/system.ts'
 import { currentScope, type Env, nameNode, type Tracer } from '../../../core/base/index.ts'
-import { TopicExchange } from '../../../core/pubsub/index.ts'
+import { type PathLimits, TopicExchange } from '../../../core/pubsub/index.ts'
 import type { FunctionNames } from '../../../core/rpc/index.ts'
 import {
   type Absence,
@@ -271,9 +271,9 @@ export class NodeHost {
   }
 
   /** From now on, calls and publications reach other nodes. */
-  join(functions: FabricFunctions, pubsub: Forwarding): void {
+  join(functions: FabricFunctions, pubsub: Forwarding, limits: PathLimits): void {
     this.placement.join(functions)
-    this.publications.join(pubsub)
+    this.publications.join(pubsub, limits)
   }
 
   /** Call this only after all writers have stopped. */

@@ -120,6 +120,8 @@ export class Fabric {
   readonly peers: Peers
   /** Undefined if no hubs are configured. */
   readonly hubs: Hubs | undefined
+  /** Whether the first dial of each configured peer and hub has ended. */
+  hasTriedSeeds = false
   readonly gossip: Gossip
   readonly announcer: Announcer
   readonly sync: Sync
@@ -256,6 +258,7 @@ export class Fabric {
       }),
     )
     await this.dialing.start()
+    this.hasTriedSeeds = true
   }
 
   /**

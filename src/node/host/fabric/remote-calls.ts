@@ -4,7 +4,7 @@
  */
 import { MessageRouter, type PeerSender } from '../../../cluster/fabric/index.ts'
 import { loadNow } from '../../../core/platform/load-now.ts'
-import { PubsubForwarding } from '../../../core/pubsub/index.ts'
+import { PathLimits, PubsubForwarding } from '../../../core/pubsub/index.ts'
 import {
   type CallNode,
   createNodeCalls,
@@ -14,6 +14,7 @@ import {
   Placements,
 } from '../../../core/rpc/index.ts'
 import { remoteCall } from '../../../core/telemetry/index.ts'
+import { MESSAGE_BYTES_MAX } from '../../../core/transport/index.ts'
 import { hubFrame, type SizeLimit } from '../../../core/wire/index.ts'
 import type { HubCalls } from '../../../federation/hub-calls/index.ts'
 import type { NodeHost } from '../core/node-host.ts'
@@ -43,6 +44,7 @@ export class RemoteCalls {
   readonly forwarder: Forwarder
   readonly unrouted: UnroutedCalls
   readonly pubsub: PubsubForwarding
+  readonly pathLimits: PathLimits
   /** Routes the messages of systems. */
   readonly router: MessageRouter
   readonly callNode: CallNode
@@ -86,10 +88,19 @@ export class RemoteCalls {
       beyond: (selector, explain) => this.hubs?.find(selector, explain),
     })
     this.pubsub = this.#createPubsub(onCopyRefused)
+    this.pathLimits = new PathLimits({
+      env,
+      nodeId: fabric.nodeId,
+      ownBytesMax: settings.peerMessageBytesMax,
+      defaultBytesMax: MESSAGE_BYTES_MAX,
+      links: this.links,
+      hopsOf: (topic, asked) => this.pubsub.hopsOf(topic, asked),
+    })
     this.router = this.#createRouter()
     this.#stopObserving = [
       this.#losses.stop,
       peers.events.observe((event) => {
+        this.pathLimits.linked(event.node_url, event.type !== 'connection_lost')
         if (event.type === 'connection_lost') this.forwarder.linkLost(event.node_url)
         else this.hops.onConnected(event.node_url)
       }),
@@ -132,6 +143,7 @@ export class RemoteCalls {
   close(): void {
     for (const stop of this.#stopObserving) stop()
     this.forwarder.close()
+    this.pathLimits.close()
   }
 
   get #place() {

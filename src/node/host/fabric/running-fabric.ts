@@ -102,6 +102,7 @@ export class RunningFabric {
     host.join(
       { placements: remote.placements, catalog, removed, dialing, sync, usesHubs },
       remote.pubsub,
+      remote.pathLimits,
     )
     const { ofSubscription } = this.offers
     exchange.observe({
@@ -266,6 +267,7 @@ export class RunningFabric {
       siblings: () => remote.hops.siblings(),
       refusalOf: remote.admission.requestRefusal,
       vouches: createCallerTrust(settings, fabric.peers).vouches,
+      hasTriedSeeds: () => fabric.hasTriedSeeds,
       callNode: remote.callNode,
       flushCalls: () => remote.forwarder.flushCalls(),
       hubs: fabric.hubs && { links: fabric.hubs, ask: remote.hubs?.ask },
@@ -314,6 +316,7 @@ export class RunningFabric {
         'fabric-message': (from, frame, text) => messages.receive(from, frame, text),
         'fabric-bundle': (from, frame, text) => messages.receiveBundle(from, frame, text),
         'fabric-backlog': (from, { payload }) => this.#sharedBacklog.receive(from, payload),
+        'fabric-limits': (from, { payload }) => remote.pathLimits.receive(from, payload),
         ...(remote.hubs && { 'fabric-hub': remote.hubs.receive }),
         ...Object.fromEntries(
           [...CLIENT_ROLES, ...this.host.systems.roles.keys()].map((role) => [role, serveAsClient]),

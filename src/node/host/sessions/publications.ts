@@ -8,15 +8,15 @@ import type { PublicationKeeper, PublicationOutcome } from '../../../cluster/con
 import type { Env, Tracer } from '../../../core/base/index.ts'
 import {
   deliverTraced,
+  type PathLimits,
   type PubsubForwarding,
   publicationSpan,
   type TopicExchange,
   topicProblem,
 } from '../../../core/pubsub/index.ts'
-import { type Caller, knownUser, type RequestSource } from '../../../core/rpc/index.ts'
+import type { Caller, RequestSource } from '../../../core/rpc/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { RefusalLedger, WorkOrigin, WorkTable } from '../../../core/telemetry/index.ts'
-import { MESSAGE_BYTES_MAX, MessageTooLargeError } from '../../../core/transport/index.ts'
 import {
   encodeMessage,
   encodeValidated,
@@ -24,19 +24,16 @@ import {
   FrameError,
   type Message,
   MpregError,
-  orRaise,
   type PublishBatch,
   RawJson,
   tracedMessage,
 } from '../../../core/wire/index.ts'
 import type { Meters } from '../../../observe/recording/index.ts'
 import { TopicMeters } from '../../../observe/recording/index.ts'
+import { PublicationSizes, type SizeRefusal } from './publication-sizes.ts'
 import { type PublishMiddleware, runAfter, runBefore } from './publish-middleware.ts'
 
-export type Forwarding = Pick<
-  PubsubForwarding,
-  'published' | 'batched' | 'reachesUnlisted' | 'sizeLimitFor'
->
+export type Forwarding = Pick<PubsubForwarding, 'published' | 'batched' | 'reachesUnlisted'>
 
 type Publisher = Pick<RequestSource, 'caller' | 'origin'>
 
@@ -67,25 +64,23 @@ export class TopicRefusedError extends MpregError {
   readonly code = 'topic_refused'
 }
 
-/** A message of fewer characters fits every link that can carry the node's own frames. */
-const UNCHECKED_CHARACTERS = 1_024
-/** The room for the routing headers and the trace context of a copy. */
-const ENVELOPE_BYTES = 2_048
-
 export class Publications {
   /** Undefined if monitoring is disabled. */
   readonly meters: TopicMeters | undefined
   readonly #deps: PublicationsDeps
+  readonly #sizes: PublicationSizes
   /** Undefined until the node has joined the fabric. */
   #forwarding: Forwarding | undefined
 
   constructor(deps: PublicationsDeps) {
     this.#deps = deps
+    this.#sizes = new PublicationSizes(deps.settings, deps.exchange)
     this.meters = deps.work && new TopicMeters(deps.work)
   }
 
   /** From now on, messages are also forwarded to subscribers on other nodes. */
-  join(forwarding: Forwarding): void {
+  join(forwarding: Forwarding, limits: PathLimits): void {
+    this.#sizes.join(limits)
     this.#forwarding = forwarding
   }
 
@@ -106,16 +101,14 @@ export class Publications {
     const { middleware } = this.#deps
     try {
       this.#demandTopic(message.topic, caller)
-      this.#demandSize(message, caller)
+      this.#sizes.demand(message, caller)
       runBefore(middleware, message, { caller })
     } catch (error) {
       this.meters?.refused(message, origin, error)
       throw error
     }
-    const keeper = this.#deps.keeper()
-    const receipts = keeper?.expectReceipts(message)
-    const deliveries = this.#deliver(message, origin, receipts !== undefined)
-    accepted?.(deliveries, keeper?.confirm(message, receipts))
+    const [deliveries, outcome] = this.#deliverAwaited(message, origin, caller)
+    accepted?.(deliveries, outcome)
     runAfter(middleware, message, { caller, deliveries })
   }
 
@@ -152,13 +145,15 @@ export class Publications {
     return this.#deliver(this.#ownMessage(topic, payload, headers), this.#ownOrigin, false)
   }
 
-  /** Like {@link own}, and resolves when the queues that the topic is routed to have answered. */
+  /**
+   * Like {@link own}, and resolves when the queues that the topic is routed to have answered.
+   * @throws {MessageTooLargeError} Also if a link beyond the next node cannot carry the message.
+   */
   async ownAwaited(...event: Parameters<Publications['own']>): PublicationOutcome {
-    const message = this.#ownMessage(...event)
-    const keeper = this.#deps.keeper()
-    const receipts = keeper?.expectReceipts(message)
-    this.#deliver(message, this.#ownOrigin, receipts !== undefined)
-    return keeper?.confirm(message, receipts)
+    const [, outcome] = this.#deliverAwaited(this.#ownMessage(...event), this.#ownOrigin)
+    const refusal = await outcome
+    if (refusal?.error !== undefined) throw refusal.error
+    return refusal
   }
 
   /**
@@ -204,28 +199,8 @@ export class Publications {
 
   #ownMessage(...[topic, payload, headers]: Parameters<Publications['own']>): Message {
     const message = this.#encoded(topic, payload, this.#deps.env.random.ulid(), headers)
-    this.#demandSize(message)
+    this.#sizes.demand(message)
     return tracedMessage(message, headers)
-  }
-
-  /** @throws {MessageTooLargeError} If this node's connections or a needed link cannot carry it. */
-  #demandSize({ text, topic }: Message, caller?: Caller): void {
-    if (text.length < UNCHECKED_CHARACTERS) return
-    const { exchange, settings } = this.#deps
-    const ofLink = this.#forwarding?.sizeLimitFor(topic)
-    const ofNode =
-      ofLink?.bytesMax ?? Math.max(settings.clientMessageBytesMax, settings.peerMessageBytesMax)
-    // No setting of the node raises the size of what a client accepts.
-    const isForClient =
-      ofNode > MESSAGE_BYTES_MAX && exchange.subscribersOf(topic).some((one) => 'connection' in one)
-    const limit = isForClient ? MESSAGE_BYTES_MAX : ofNode
-    const bytesMax = limit - Math.min(ENVELOPE_BYTES, limit >> 2) - Buffer.byteLength(topic)
-    if (text.length * 3 <= bytesMax) return
-    const bytes = Buffer.byteLength(text)
-    if (bytes <= bytesMax) return
-    // The advice names a node, which is not for the application's users.
-    const remedy = isForClient || (caller && knownUser(caller)) ? '' : orRaise(ofLink)
-    throw new MessageTooLargeError(bytes, bytesMax, `; publish less on '${topic}'${remedy}`)
   }
 
   #encoded(
@@ -267,6 +242,28 @@ export class Publications {
       refusals.record('publication', topic, 'topic_refused', (error as Error).message)
       throw error
     }
+  }
+
+  /** Returns the number of local deliveries, and what the confirmation must wait for. */
+  #deliverAwaited(
+    message: Message,
+    origin: WorkOrigin | undefined,
+    caller?: Caller,
+  ): [number, Promise<SizeRefusal | undefined> | undefined] {
+    // The question goes first, so that it does not wait behind the message.
+    const oversized = this.#sizes.checkRelays(message, caller)
+    const keeper = this.#deps.keeper()
+    const learning = keeper?.learning()
+    const receipts = learning === undefined ? keeper?.expectReceipts(message) : undefined
+    const deliveries = this.#deliver(message, origin, receipts !== undefined)
+    const later = learning?.then(() => {
+      const found = keeper?.expectReceipts(message)
+      // A node that has the first copy drops this one, but still sends its receipt.
+      if (found !== undefined) this.#forwarding?.published(message, undefined, true)
+      return found
+    })
+    const stored = keeper?.confirm(message, receipts ?? later)
+    return [deliveries, oversized?.then((refusal) => refusal ?? stored) ?? stored]
   }
 
   /**
