@@ -124,6 +124,18 @@ describe('a queue behind a hub', () => {
     await expect(publish(fabric, OSLO)).rejects.toMatchObject({ errorCode: 'queue_full' })
   })
 
+  it('is awaited by a node that starts while one of its hubs hangs', async () => {
+    const fabric = await withHubs()
+    await route(fabric, BONN)
+    await fabric.crash(0, { silent: true })
+    await fabric.stop(OSLO)
+    await fabric.advance(20_000)
+    await fabric.start(OSLO)
+    await fabric.advance(500)
+    await publish(fabric, OSLO)
+    expect(await waiting(fabric, BONN)).toEqual([1])
+  })
+
   it('is not awaited by a cluster that does not accept its cluster', async () => {
     const federationConfig = {
       federationMode: 'explicit_bridging',

@@ -250,10 +250,17 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
     }
     const web = await startPlain([])
     const peers = [web.url]
-    const ada = await start('Ada', { peers })
+    const ada = await start('Ada', { peers, monitoringEnabled: true, monitoringPort: 0 })
     await ada.declareQueue('orders')
     await ada.anywhere.queues.routeTopic('orders.#', 'orders')
-    await web.publishAndWait('orders.new', 1)
+    const listed = () => web.call('catalog_query', { entry_type: 'queues', queue_name: 'orders' })
+    await expect.poll(listed).toMatchObject({ items: [{ node_id: ada.url }] })
+    const drain = ada.debugManagement()?.commands.find(({ path }) => path === '/node/{id}/drain')
+    const order = { params: { id: ada.url }, query: {}, body: { reason: 'upgrade', force: true } }
+    await drain?.run({ ...order, actor: 'ada', address: '', permissions: ['operate'] })
+    await expect.poll(listed).toMatchObject({ items: [] })
+    await web.publishAndWait('orders.new', 0)
+    await ada.publishAndWait('orders.new', 1)
     await ada.stop()
     const refused = { code: 'operation_refused', message: expect.stringContaining('orders') }
     await expect(web.publishAndWait('orders.new', 'lost')).rejects.toMatchObject(refused)
@@ -266,7 +273,7 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
     const bob = await start('Bob', { peers })
     await vi.waitFor(() => late.publishAndWait('orders.new', 3), 10_000)
     const waiting = await bob.anywhere.queues.peek('orders')
-    expect(waiting.map(({ payload }) => payload)).toEqual([1, 2, 3])
+    expect(waiting.map(({ payload }) => payload)).toEqual([0, 1, 2, 3])
     await bob.call('queue_delete', 'orders')
     await bob.stop()
     for (const node of [web, late]) await vi.waitFor(() => node.publishAndWait('orders.new', 4))
