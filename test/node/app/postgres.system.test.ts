@@ -257,7 +257,12 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
     await expect.poll(listed).toMatchObject({ items: [{ node_id: ada.url }] })
     const drain = ada.debugManagement()?.commands.find(({ path }) => path === '/node/{id}/drain')
     const order = { params: { id: ada.url }, query: {}, body: { reason: 'upgrade', force: true } }
-    await drain?.run({ ...order, actor: 'ada', address: '', permissions: ['operate'] })
+    await drain?.run({
+      ...order,
+      actor: 'ada',
+      address: '',
+      permissions: ['operate', 'administer'],
+    })
     await expect.poll(listed).toMatchObject({ items: [] })
     await web.publishAndWait('orders.new', 0)
     await ada.publishAndWait('orders.new', 1)
