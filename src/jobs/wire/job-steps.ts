@@ -123,6 +123,12 @@ export interface StepRecord {
   readonly wake_at?: number | undefined
   /** The place of the job's signal with which the step has ended. */
   readonly signal?: number | undefined
+  /** Set if a wait has taken its signal without being awaited for certain. */
+  readonly may_have_lost?: true | undefined
+  /** Earlier steps whose outcome, and thereby whose signal, the function is known to have heard. */
+  readonly heard?: readonly string[] | undefined
+  /** Set if a wait is open again, and the signal at this place is unused again. */
+  readonly returned_signal?: number | undefined
   readonly job?: { readonly queue_name: string; readonly job_id: string } | undefined
   /** The user whose prefix the submission adds to the id of `job`. A stored plan may lack it. */
   readonly user?: string | undefined
@@ -209,6 +215,12 @@ export interface StepRecord {
    * or in the `start` note of a later generation.
    */
   readonly origin?: StoredOrigin | undefined
+}
+
+/** Updates the places of a run's used signals for its next record. */
+export function noteUsedSignal(used: Set<number>, { returned_signal, signal }: StepRecord): void {
+  if (signal !== undefined) used.add(signal)
+  if (returned_signal !== undefined) used.delete(returned_signal)
 }
 
 export interface StoredOrigin {

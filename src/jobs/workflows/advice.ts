@@ -35,8 +35,6 @@ const TEXTS = {
   'left signal': ({ run, step }) =>
     `the wait '${step}' of run ${run} has lost a race, so it leaves its signal to a later wait, and the run goes on without it. If it must keep listening, give its promise a handler of its own, such as catch. If not, begin it through the argument of a branch of run.race`,
   'limit is unavailable': ({ reason }) => `${reason}`,
-  'lost wait': ({ run, step }) =>
-    `the wait '${step}' of run ${run} has used a signal, although the function did not seem to await it. The worker cannot be sure that a wait has lost if its promise has several handlers, or if the race is hand-written. Use run.race, a list of signals or timeoutMs instead`,
   'matched field is missing': ({ event, field, reason, run }) =>
     `no event reaches run ${run} by match: '${field}', because its starting event '${event}' had no number or non-empty string in that field${reason || '. Send the field with both events'}`,
   'open runs are not limited': () =>

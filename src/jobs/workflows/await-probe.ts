@@ -8,15 +8,24 @@
  */
 import { raceStateIn, withStackDepth } from '../../core/base/index.ts'
 
-/** A promise is `lost` if it is certain that only a decided race awaits it. */
-export type AwaitState = 'awaited' | 'lost' | 'unknown'
+/**
+ * - `awaited`: the function awaits the promise, or the work of a step does.
+ * - `raced`: an open race awaits it, but the trace does not show who awaits that race.
+ * - `lost`: it is certain that only a decided race awaits it.
+ */
+export type AwaitState = 'awaited' | 'raced' | 'lost' | 'unknown'
 
 const FRAMES_MAX = 200
 
-/** The probe looks for this function in the stack trace. */
-export async function awaitWorkflow(work: () => unknown): Promise<unknown> {
-  return await work()
+/** The probe looks for this function in the stack trace. A minifier keeps the name of a method. */
+export const { awaitWorkflow } = {
+  async awaitWorkflow(work: () => unknown): Promise<unknown> {
+    return await work()
+  },
 }
+
+/** The second name is that of a method of `CodeStep`. A branch has the frames of a race after it. */
+const OWNER = /(?:awaitWorkflow|awaitStepAttempt)(?!.*awaitRaceMember)/s
 
 export class AwaitProbe {
   /** The promise for the function. It settles like `outcome` after {@link end}. */
@@ -54,8 +63,8 @@ export class AwaitProbe {
 function stateOfCaller(): AwaitState {
   const stack = String(new Error('probe').stack)
   const race = raceStateIn(stack)
-  if (race !== 'lost')
-    return race === 'open' || stack.includes(awaitWorkflow.name) ? 'awaited' : 'unknown'
+  if (race !== 'lost' && OWNER.test(stack)) return 'awaited'
+  if (race !== 'lost') return race === 'open' ? 'raced' : 'unknown'
   // A trace that has reached its limit may end at any frame.
   return stack.split('\n').length > Reflect.get(Error, 'stackTraceLimit') ? 'unknown' : 'lost'
 }

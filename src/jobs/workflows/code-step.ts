@@ -133,7 +133,7 @@ export class CodeStep extends OpenStep {
     const { attempt: failures = waiting?.limit?.failures ?? 0, wake_at: until = 0 } = waiting ?? {}
     if (this.host.store.readAt < until) return { to: 'pause', until }
     const act = (permits?: readonly Permit[]) =>
-      this.#try(failures + 1, waiting?.postponed, permits)
+      this.awaitStepAttempt(failures + 1, waiting?.postponed, permits)
     return this.#gate?.nextMove(waiting, act) ?? { to: 'act', act }
   }
 
@@ -187,7 +187,8 @@ export class CodeStep extends OpenStep {
     return undefined
   }
 
-  async #try(
+  /** await-probe.ts looks for the name of this method in stack traces. */
+  private async awaitStepAttempt(
     attempt: number,
     postponed: StepRecord['postponed'],
     permits: readonly Permit[] | undefined,

@@ -21,6 +21,7 @@ import type { PlacedRecord } from './history.ts'
 import { HistoryFit } from './history-fit.ts'
 import { Idling, microtasksDone } from './idling.ts'
 import { LastWaits } from './last-waits.ts'
+import { NextGeneration } from './next-generation.ts'
 import {
   NEVER,
   type OpenStep,
@@ -35,6 +36,7 @@ import type { Reading } from './patch-answers.ts'
 import { RunRejections } from './run-rejections.ts'
 import type { RunStore } from './run-store.ts'
 import { StepNames } from './step-names.ts'
+import { type DependsOn, UnheardSignals } from './unheard-signals.ts'
 import { UntracedSteps } from './untraced-steps.ts'
 import { WaitStep } from './wait-step.ts'
 import { windDown } from './wind-down.ts'
@@ -62,6 +64,9 @@ export class Execution implements StepHost {
   readonly root = new Branch()
   readonly waits = new OpenWaits<WaitStep>()
   readonly lastWaits: LastWaits
+  readonly unheard: UnheardSignals
+  /** The driver sets it, because it takes another call of the function. */
+  dependsOn: DependsOn = async () => false
   /** The place of the last outcome that the function has received before it ended. */
   lastOutcome: number | undefined
   readonly #agenda = new Agenda()
@@ -84,6 +89,7 @@ export class Execution implements StepHost {
     this.deps = deps
     this.store = store
     this.lastWaits = new LastWaits(store)
+    this.unheard = new UnheardSignals(store, this.waits)
     this.#idling = new Idling(deps, store)
     this.#names = new StepNames(store.history, this.#untraced)
     this.rejections = new RunRejections(deps, store.message.messageId)
@@ -107,6 +113,11 @@ export class Execution implements StepHost {
     return this.fit.patched(change, this.#seen, { mayNote, inside })
   }
 
+  /** Returns what `patched` has answered for a change, if it was asked. */
+  givenAnswer(change: string): boolean | undefined {
+    return this.fit.answers.given(change)
+  }
+
   /** The other readings of `patched` under which the history might fit this code. */
   alternativePatchAnswers(): Reading[] {
     return this.fit.work.withDoubtfulWork(this.fit.answers.alternativePatchAnswers())
@@ -124,6 +135,7 @@ export class Execution implements StepHost {
   /** Returns the step's promise. It stays pending if the step cannot begin. */
   begin(step: OpenStep): Promise<unknown> {
     if (step.branch.isClosed) return this.#refused(step.branch)
+    this.unheard.stepBegins()
     const earlier = this.#names.earlier(step)
     if (earlier !== undefined && this.#agenda.has(earlier)) return earlier.askAgain(step.outer)
     const problem = this.#names.take(step, earlier)
@@ -194,6 +206,18 @@ export class Execution implements StepHost {
     return this.#windDown()
   }
 
+  /** Gives the function the stored outcomes and nothing else. Returns its ending, if it has one. */
+  protected async replayOutcomes(): Promise<Ending | undefined> {
+    for (;;) {
+      await this.#react()
+      if (this.hasHalted) return undefined
+      if (this.#settleGroup() || this.#cancelIfDue()) continue
+      if (this.#agenda.nextOutcome === undefined) break
+      await this.#release()
+    }
+    return this.#state.is === 'ending' ? this.#state.ending : undefined
+  }
+
   /** A replay overrides this and the next method, so that no step acts. */
   protected moveOf(step: OpenStep): StepMove {
     return step.nextMove(step.latest?.record)
@@ -219,7 +243,9 @@ export class Execution implements StepHost {
   async #advance(): Promise<boolean> {
     const agenda = this.#agenda
     const { store } = this
-    if (this.#settleGroup() || this.#cancelIfDue()) return true
+    if (this.#settleGroup()) return true
+    this.unheard.endReaction()
+    if (this.#cancelIfDue()) return true
     const outcome = agenda.nextOutcome
     if (outcome !== undefined && (!outcome.awaitsStorage || outcome.place < store.storedLength))
       return this.#release()
@@ -234,6 +260,7 @@ export class Execution implements StepHost {
     }
     this.#planMoves()
     if (agenda.nextOutcome !== outcome) return true
+    if (outcome === undefined && this.unheard.hasDoubts && (await this.#checkDoubts())) return true
     if (outcome === undefined && (await this.#decide())) return true
     this.#startActs()
     // The store may have changed while this method was waiting.
@@ -286,13 +313,9 @@ export class Execution implements StepHost {
     const agenda = this.#agenda
     const outcome = agenda.takeOutcome()
     const { step } = outcome
-    const { begun } = agenda
+    this.unheard.beginReaction(step, outcome.record)
     if (await this.#settle(step, outcome)) this.#close(step)
     else agenda.review(step)
-    if (!(step instanceof WaitStep && step.mayHaveWastedSignal)) return true
-    await this.#react()
-    if (agenda.begun === begun && this.#state.is === 'running')
-      this.deps.adviseOnce('lost wait', { run: this.store.message.messageId, step: step.name })
     return true
   }
 
@@ -351,6 +374,24 @@ export class Execution implements StepHost {
           move satisfies never
       }
     }
+  }
+
+  /**
+   * Halts if the run would go on without a signal that its function has not heard. Returns whether
+   * the loop must look again before it decides anything.
+   */
+  async #checkDoubts(): Promise<boolean> {
+    const agenda = this.#agenda
+    const state = this.#state
+    const { history } = this.store
+    const [{ begun }, { signalCount }] = [agenda, history]
+    const hasReturned = state.is === 'ending' && state.cancelReason === undefined
+    const ending = hasReturned && 'result' in state.ending ? state.ending : undefined
+    const end = ending?.result instanceof NextGeneration ? 'continues' : ending && 'completes'
+    const problem = await this.unheard.problem(this.dependsOn, end)
+    if (problem !== undefined) this.halt(problem)
+    const hasNews = signalCount !== history.signalCount || agenda.nextOutcome !== undefined
+    return hasNews || state !== this.#state || begun !== agenda.begun
   }
 
   /** Decides on the earliest signal or deadline. Returns false if none has come. */
@@ -440,6 +481,9 @@ export class Execution implements StepHost {
     if (change) change = { ...change, ...storedWorkOf(step), ...step.marks }
     if (change && step.assumedInside !== undefined)
       change = { ...change, assumed_inside: step.assumedInside }
+    if (isOfAct) this.unheard.noteReaction()
+    const heard = change && this.unheard.takeHeard()
+    if (change && heard) change = { ...change, heard }
     const branches = step.branch.path
     const placed =
       change &&
@@ -534,6 +578,7 @@ export class Execution implements StepHost {
     if (this.#state.is !== 'running') return
     this.#state = { ...this.#state, is: 'ending', ending }
     root.hasEnded = true
+    this.unheard.noteReaction()
     this.#idling.noteActivity()
     if (root.members.size > 0) root.cancel(endOf('the run'))
     else root.cancellation ??= ENDED

@@ -226,11 +226,19 @@ export class History {
     this.trials = record.note === 'trial' ? this.trials + 1 : 0
     if (record.output !== undefined) this.outputs.set(record.name, record.output)
     if (record.signal !== undefined) this.useSignal(record.signal)
+    if (record.returned_signal !== undefined) this.#returnSignal(record.returned_signal)
     if (record.answer !== undefined)
       this.answeredKeys = (this.answeredKeys ?? new Set<string>()).add(record.answer.key)
     if (record.retry !== this.retryKey)
       this.#seenBeforeRetry = Math.max(this.#seenBeforeRetry, record.after)
     return placed
+  }
+
+  #returnSignal(place: number): void {
+    this.#used.delete(place)
+    const name = this.#signals[place]?.name
+    if (name === undefined) return
+    this.#unused.set(name, new Set(this.unusedSignals().filter((one) => one.name === name)))
   }
 
   #noteLenders(signal: PlacedSignal): void {

@@ -65,6 +65,7 @@ export interface StepHost {
   readonly deps: RunDeps
   readonly store: RunStore
   readonly rejections: RunRejections
+  readonly unheard: { mayHaveLost(wait: string): boolean }
   /** Whether the execution has halted, so that the error of an attempt says nothing. */
   readonly hasHalted: boolean
   /** Returns the value that the function gets for a step, or a promise of it. */

@@ -10,6 +10,7 @@ interface Wait {
   readonly isLost: boolean
   /** Whether the function awaited it once, and no longer seems to. */
   readonly seemsLeft: boolean
+  readonly cancellation: object | undefined
   readonly hasUnusedSignal: boolean
   readonly isInsideAttempt: boolean
   probe(): Promise<void>
@@ -29,8 +30,9 @@ export class OpenWaits<W extends Wait> {
     return Number.POSITIVE_INFINITY
   }
 
-  has(name: string): boolean {
-    return this.#lines.has(name)
+  /** Returns the wait for this name that began last, among those that can take a signal. */
+  newestFor(name: string): W | undefined {
+    return this.#lines.get(name)?.findLast((wait) => !wait.isLost && !wait.cancellation)
   }
 
   add(wait: W): void {

@@ -52,6 +52,10 @@ export class PatchAnswers {
     return this.#given.has(change)
   }
 
+  given(change: string): boolean | undefined {
+    return this.#given.get(change)
+  }
+
   answer(change: string, { inside, mayHavePassed, mayNote }: Asking): boolean {
     const known = this.#given.get(change)
     const { history } = this.#store

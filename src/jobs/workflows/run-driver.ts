@@ -12,6 +12,7 @@ import { HandledMessage, type QueuedMessage } from '../client/queued-message.ts'
 import { RunTrace } from '../client/run-traces.ts'
 import { conclude } from './conclusion.ts'
 import { deliveryScopes } from './delivery-scopes.ts'
+import { dependsOn } from './dry-run.ts'
 import { handleEndedRun } from './ended-runs.ts'
 import type { Execution, Verdict } from './execution.ts'
 import type { HandBack } from './execution-state.ts'
@@ -20,7 +21,8 @@ import type { Misfit } from './misfit.ts'
 import type { RunDeps } from './open-step.ts'
 import type { Reading } from './patch-answers.ts'
 import type { PoisonRunDetector } from './poison-run-detector.ts'
-import { BranchRun, NextGeneration, type RunState, UNRETURNED } from './run.ts'
+import { NextGeneration } from './next-generation.ts'
+import { BranchRun, type RunState, UNRETURNED } from './run.ts'
 import { attributesOfRun } from './run-attributes.ts'
 import { inputOf } from './run-input.ts'
 import { RunStore } from './run-store.ts'
@@ -191,6 +193,13 @@ export class RunDriver {
   async #start(store: RunStore, reading: Reading): Promise<Execution> {
     const input = await inputOf(this.#deps, store)
     const execution = this.#deps.createExecution(this.#deps, store, reading)
+    const startDry = async (dry: Execution) => this.#call(dry, await inputOf(this.#deps, dry.store))
+    execution.dependsOn = (step) => dependsOn(step, execution, startDry)
+    this.#call(execution, input)
+    return execution
+  }
+
+  #call(execution: Execution, input: unknown): void {
     const state: RunState = {}
     execution.start(async () => {
       const returned = this.#define(new BranchRun(execution, execution.root, state), input)
@@ -201,7 +210,6 @@ export class RunDriver {
         execution.halt(UNRETURNED)
       return result
     })
-    return execution
   }
 
   #keep(id: string, execution: Execution): void {

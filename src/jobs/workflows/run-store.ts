@@ -124,6 +124,19 @@ export class RunStore {
     return this.#env.clock.monotonic() - this.#requests.confirmedMs > trustedMs
   }
 
+  /** Returns a store with the same history, which writes nothing and learns of nothing. */
+  detachedCopy(): RunStore {
+    const { history, message } = this
+    const { observer } = message
+    const copy = new RunStore(this.#env, message, undefined)
+    message.observer = observer
+    copy.#canWrite = false
+    for (let place = 0; place < history.signalCount; place++)
+      copy.history.addSignal(encodeJson(history.signal(place)))
+    copy.#addList(encodeJson(history.records.map(({ record }) => record)))
+    return copy
+  }
+
   /** Reads the whole history. */
   async load(): Promise<void> {
     await this.#readPages(() => this.#lists)

@@ -29,6 +29,7 @@ import type { Execution } from './execution.ts'
 import { ChildJobStep } from './job-step.ts'
 import { laneHeaders } from './lanes.ts'
 import type { GateOptions } from './limit-gate.ts'
+import { NextGeneration } from './next-generation.ts'
 import { NEVER, type OpenStep, type StepInit } from './open-step.ts'
 import { outerAttemptOf } from './outer-attempt.ts'
 import { ResumableStep } from './resumable-step.ts'
@@ -53,15 +54,6 @@ type Define = (branch: BranchRun) => unknown
 /** What the objects of all branches of one execution share. */
 export interface RunState {
   continuation?: NextGeneration
-}
-
-export class NextGeneration implements Continuation {
-  readonly isContinuation = true
-  readonly input: unknown
-
-  constructor(input: unknown) {
-    this.input = copyValue(input)
-  }
 }
 
 /** Implements `RunContext`. Its methods are properties, so that a workflow can take them out. */
@@ -156,11 +148,13 @@ export class BranchRun {
     for (const name of names) checkSignalName(name)
     checkWorkflowOptions('waitFor', options)
     const { step = names.join(' or '), timeoutMs = NEVER } = options
-    const { deps, waits } = this.#execution
+    const { deps, unheard, waits } = this.#execution
     for (const name of names) deps.triggerWatch?.awaits(name)
     if (!this.#branch.isClosed && haltsForSignals(this.#execution, step, names))
       return new Promise(() => {})
-    return this.#begin(step, 'wait', (init) => new WaitStep(init, { signals, timeoutMs, waits }))
+    const wait = { signals, timeoutMs, waits }
+    const promise = this.#begin(step, 'wait', (init) => new WaitStep(init, wait))
+    return unheard.watch(String(step).toWellFormed(), promise)
   }
 
   readonly answer = (...given: Parameters<typeof answerRequest>[2]) =>

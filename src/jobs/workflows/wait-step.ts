@@ -4,13 +4,13 @@
  *
  * Of several waits for one signal, the oldest gets it. A wait that has lost a race is still open,
  * but takes no signal unless the function awaits it again. If it only seems to have been left, it
- * gives way to any newer wait.
+ * gives way to any newer wait. unheard-signals.ts deals with a loser that takes a signal all the same.
  */
 
 import { copyValue, SchemaError, workflowQueue } from '../../core/wire/browser.ts'
 import { problemText } from '../client/problem-texts.ts'
 import { RUN_WAIT_NAMES_MAX, type StepRecord } from '../wire/browser.ts'
-import { AwaitProbe } from './await-probe.ts'
+import { AwaitProbe, type AwaitState } from './await-probe.ts'
 import { watchAwaits } from './await-watch.ts'
 import type { PlacedRecord, PlacedSignal } from './history.ts'
 import {
@@ -40,7 +40,7 @@ export class WaitStep extends OpenStep {
   /** It is absent if the step had ended in an earlier execution. */
   #probe: AwaitProbe | undefined
   #wasAwaited = false
-  #isAwaited = false
+  #awaitState: AwaitState = 'unknown'
   /** The run's number of signals at the latest probe, if that has found the step lost. */
   #lostAtSignals: number | undefined
   /** The value of the signal that this execution has chosen, as its schema returned it. */
@@ -52,12 +52,6 @@ export class WaitStep extends OpenStep {
     super(init)
     this.#init = wait
     this.signalNames = [...new Set([wait.signals].flat().map((name) => name.toWellFormed()))]
-  }
-
-  /** Whether the step has probably used up a signal that was meant for another one. */
-  get mayHaveWastedSignal(): boolean {
-    const hasRival = this.signalNames.some((name) => this.#init.waits.has(name))
-    return this.#checked !== undefined && !this.#isAwaited && (this.#wasAwaited || hasRival)
   }
 
   /** The function may have awaited the step again, so a further signal needs another probe. */
@@ -112,13 +106,13 @@ export class WaitStep extends OpenStep {
     const { waits } = this.#init
     const probe = this.#probe
     const state = (await probe?.state()) ?? 'awaited'
-    this.#isAwaited = state === 'awaited'
+    this.#awaitState = state
     this.#wasAwaited ||= this.#isAwaited
-    if (probe !== undefined && state === 'lost') {
+    if (probe !== undefined && (state === 'lost' || (state !== 'awaited' && this.#isOrphan))) {
       this.#lostAtSignals = this.host.store.history.signalCount
       if (waits.lost.has(this)) return
       waits.lost.add(this)
-      void watchAwaits(probe.promise, () => this.hasUnusedSignal && this.host.reconsider(this))
+      void watchAwaits(probe.promise, this.#onAwait)
     } else if (waits.lost.delete(this)) {
       this.#lostAtSignals = undefined
       this.host.review(this)
@@ -126,7 +120,7 @@ export class WaitStep extends OpenStep {
   }
 
   override async isKnownToBeAwaited(): Promise<boolean> {
-    return ((await this.#probe?.state()) ?? 'awaited') === 'awaited'
+    return seemsAwaited((await this.#probe?.state()) ?? 'awaited')
   }
 
   override beforeEndlessWait(): void {
@@ -180,6 +174,20 @@ export class WaitStep extends OpenStep {
   /** Returns what the function gets for a signal of this name. */
   resultWith(name: string, value: unknown): unknown {
     return typeof this.#init.signals === 'string' ? value : { name, value }
+  }
+
+  get #isAwaited(): boolean {
+    return seemsAwaited(this.#awaitState)
+  }
+
+  /** Whether it has begun inside a step that has ended, so that a replay would not have it. */
+  get #isOrphan(): boolean {
+    const state = this.outer?.step.latest?.record.state
+    return state !== undefined && state !== 'waiting'
+  }
+
+  readonly #onAwait = (): void => {
+    if (this.hasUnusedSignal) this.host.reconsider(this)
   }
 
   /** Another wait may be the first for a signal, and a lost one may have to time out. */
@@ -246,7 +254,9 @@ export class WaitStep extends OpenStep {
     const isFirst = (await this.#probeLine(signal.name)) === this
     this.#checked = isFirst ? await this.accept(signal) : undefined
     if (this.#checked === undefined) return void this.#reviewOthers()
-    return { state: 'completed', started_at, signal: signal.place }
+    const mayHaveLost = this.#awaitState !== 'awaited' && this.host.unheard.mayHaveLost(this.name)
+    const may_have_lost = mayHaveLost || undefined
+    return { state: 'completed', started_at, signal: signal.place, may_have_lost }
   }
 
   /**
@@ -280,4 +290,8 @@ export class WaitStep extends OpenStep {
     const { client, workflow } = this.host.deps
     return { value: client.checks?.decodeFor(workflowQueue(workflow), copyValue(value)) }
   }
+}
+
+function seemsAwaited(state: AwaitState): boolean {
+  return state === 'awaited' || state === 'raced'
 }

@@ -434,23 +434,6 @@ describe('a wait that has lost a plain Promise.race', () => {
     for (const vote of [1, 2, 3]) await fabric.settle(run.signal('vote', vote))
     expect(await fabric.settle(run.result())).toEqual([1, 2, 3])
   })
-
-  it('is reported if it uses a signal after a hand-written race', async () => {
-    const { fabric, node, start, warnings } = await setUp()
-    node.workflow('reminders', async (run) => {
-      const members = [run.waitFor('reply'), run.sleep('patience', 500)]
-      await new Promise((resolve) => members.map((member) => member.then(resolve)))
-      await run.sleep('rest', 60_000)
-    })
-    const run = await start('reminders')
-    await fabric.advance(1_000)
-    expect(warnings()).toEqual([])
-    await fabric.settle(run.signal('reply', null))
-    await fabric.advance(1_000)
-    expect(warnings()).toEqual([
-      expect.stringMatching(/the wait 'reply' .* has used a signal.*run\.race/),
-    ])
-  })
 })
 
 describe('a run that crashes its workers', () => {

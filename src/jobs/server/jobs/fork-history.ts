@@ -12,6 +12,7 @@ import {
   type ForkPlan,
   JOB_RELAY_PREFIX,
   LENDERS_SIGNAL,
+  noteUsedSignal,
   REQUEST_SIGNAL_PREFIX,
   type SignalRecord,
   type StepRecord,
@@ -128,7 +129,8 @@ export function forkHistory(
 
 /** Returns the places of the signals that the run has accepted, and has yet to act on. */
 function owedSignals({ isOpen, records, signals }: OriginalRun): number[] {
-  const used = new Set(records.map(({ signal }) => signal))
+  const used = new Set<number>()
+  for (const record of records) noteUsedSignal(used, record)
   const answered = new Set(records.map(({ answer }) => answer?.key))
   const isOwed = ({ name, value }: SignalRecord, place: number): boolean => {
     // The callers of an ended run have been told that they get no answer.

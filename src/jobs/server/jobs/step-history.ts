@@ -8,6 +8,7 @@ import {
   JOB_RELAY_PREFIX,
   type JobDetails,
   type JobStep,
+  noteUsedSignal,
   RUN_WAIT_NAMES_MAX,
   type SignalRecord,
   type StepRecord,
@@ -42,12 +43,12 @@ export async function describeSteps(
   const pauses = new RetryAfterWaits()
   const steps = new Map<string, JobStep>()
   const errors = new LatestErrors()
-  const used = new Set<number | undefined>()
+  const used = new Set<number>()
   let characters = 0
   for await (const text of numberedParts(store, id, JOB_PARTS.step))
     for (const record of parseJson(text) as StepRecord[]) {
       origin.add(record)
-      used.add(record.signal)
+      noteUsedSignal(used, record)
       if (record.followed_by !== undefined || record.note !== undefined) continue
       errors.add(record)
       const size = lengthWithoutInput(text, record)

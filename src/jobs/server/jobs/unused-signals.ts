@@ -8,6 +8,7 @@ import {
   isOpenJob,
   JOB_RELAY_PREFIX,
   type JobState,
+  noteUsedSignal,
   type SignalRecord,
   type StepRecord,
 } from '../../wire/index.ts'
@@ -77,17 +78,18 @@ async function readSignals(
   id: string,
 ): Promise<{ hasCancelRequest: boolean; unused: UnusedSignal[] }> {
   let hasCancelRequest = false
-  const unused = new Map<number | undefined, UnusedSignal>()
+  const sent: UnusedSignal[] = []
   let place = 0
   for await (const text of numberedParts(jobs, id, JOB_PARTS.signal, 0)) {
     const { name, start } = JSON.parse(text) as SignalRecord
     hasCancelRequest ||= name === CANCEL_SIGNAL
     if (!name.startsWith(JOB_RELAY_PREFIX))
-      unused.set(place, { name, place, isStarting: start !== undefined, characters: text.length })
+      sent.push({ name, place, isStarting: start !== undefined, characters: text.length })
     place++
   }
-  if (unused.size > 0)
+  const used = new Set<number>()
+  if (sent.length > 0)
     for await (const list of numberedParts(jobs, id, JOB_PARTS.step, 0))
-      for (const { signal } of JSON.parse(list) as StepRecord[]) unused.delete(signal)
-  return { hasCancelRequest, unused: [...unused.values()] }
+      for (const record of JSON.parse(list) as StepRecord[]) noteUsedSignal(used, record)
+  return { hasCancelRequest, unused: sent.filter((one) => !used.has(one.place)) }
 }

@@ -1,0 +1,213 @@
+/**
+ * Finds the signals that a wait has taken although it had lost a race that no probe can see.
+ *
+ * Such a loser looks like a listener in the background, so giving its signal to a second wait could
+ * count one approval twice. Instead, the signal is *in doubt* from the moment at which the function
+ * gets it and shows no reaction. That does no harm until a later wait asks for the same name. A dry
+ * run then shows whether the signal has made any difference. If it has not, the run fails, and the
+ * wait returns its signal, so that a retry on corrected code gets it.
+ *
+ * The records have all that a replay needs for the same verdict: `may_have_lost` raises a doubt,
+ * and `heard` ends it.
+ */
+import { problemText } from '../client/problem-texts.ts'
+import type { StepRecord } from '../wire/browser.ts'
+import { watchAwaits } from './await-watch.ts'
+import type { PlacedSignal } from './history.ts'
+import type { OpenStep } from './open-step.ts'
+import type { OpenWaits } from './open-waits.ts'
+import type { RunStore } from './run-store.ts'
+import type { WaitStep } from './wait-step.ts'
+
+/**
+ * What the code has done with the promise of a wait. Its times count *turns*, which are stretches
+ * of code without an `await`.
+ */
+interface Use {
+  readonly begunAt: number
+  awaitedAt?: number
+  /** Whether a callback or a combinator has got the promise, and not only an `await`. */
+  hasCallback?: true
+  hasOutcome?: true
+}
+
+interface Doubt {
+  /** The step whose outcome may be unheard. It is the wait itself, or a step around it. */
+  readonly step: OpenStep
+  readonly wait: string
+  readonly signal: PlacedSignal
+}
+
+/** Resolves with whether the function depends on the outcome of this step. */
+export type DependsOn = (step: string) => Promise<boolean>
+
+export class UnheardSignals {
+  readonly #store: RunStore
+  readonly #waits: OpenWaits<WaitStep>
+  readonly #uses = new Map<string, Use>()
+  /** The doubts by the name of their step. */
+  readonly #doubts = new Map<string, Doubt[]>()
+  /** The step to whose outcome the function is reacting. */
+  #reactingTo: string | undefined
+  readonly #heard = new Set<string>()
+  /** The heard steps that no record names yet. */
+  #unnoted: string[] | undefined
+  /** The names of the stored inner steps, by the name of their outer step. */
+  readonly #inner = new Map<string, Set<string>>()
+  #readLength = 0
+  #turn = 0
+  #isTurning = false
+  #stepBegunAt = 0
+
+  constructor(store: RunStore, waits: OpenWaits<WaitStep>) {
+    this.#store = store
+    this.#waits = waits
+  }
+
+  get hasDoubts(): boolean {
+    return this.#doubts.size > 0
+  }
+
+  /** Returns the same promise, which the code of the workflow is about to get for this wait. */
+  watch(wait: string, promise: Promise<unknown>): Promise<unknown> {
+    const use: Use = { begunAt: this.#now() }
+    this.#uses.set(wait, use)
+    return watchAwaits(promise, (how) => {
+      use.awaitedAt = this.#now()
+      if (how === 'then') use.hasCallback = true
+      if (use.hasOutcome) this.#hear(wait)
+    })
+  }
+
+  /** Whether the code may have put this wait into a race, and gone on without it. */
+  mayHaveLost(wait: string): boolean {
+    const { awaitedAt, hasCallback = false } = this.#uses.get(wait) ?? {}
+    return awaitedAt !== undefined && (hasCallback || this.#stepBegunAt > awaitedAt)
+  }
+
+  stepBegins(): void {
+    if (this.#uses.size > 0) this.#stepBegunAt = this.#now()
+    this.noteReaction()
+  }
+
+  /** Call it just before the function gets the outcome of a step. */
+  beginReaction(step: OpenStep, record: StepRecord): void {
+    this.#catchUp()
+    const use = this.#uses.get(step.name)
+    if (use !== undefined) use.hasOutcome = true
+    // A dry run does not enter steps, so it cannot tell who has heard a step inside another one.
+    const hasWaits = this.#inner.has(step.name) && outerOf(record) === undefined
+    if (!(record.may_have_lost || hasWaits) || this.#heard.has(step.name)) return
+    const doubts = this.#recordsWithin(record).flatMap(({ kind, name, signal: place = -1 }) => {
+      const signal = kind === 'wait' ? this.#store.history.signal(place) : undefined
+      return signal === undefined ? [] : { step, wait: name, signal }
+    })
+    if (doubts.length === 0 || step.cancellation !== undefined) return
+    this.#doubts.set(step.name, doubts)
+    this.#reactingTo = step.name
+  }
+
+  /** The code has begun a step, or has come to its end. */
+  noteReaction(): void {
+    if (this.#reactingTo !== undefined) this.#hear(this.#reactingTo)
+  }
+
+  endReaction(): void {
+    this.#reactingTo = undefined
+  }
+
+  /** Returns the `heard` of the next record. */
+  takeHeard(): string[] | undefined {
+    const heard = this.#unnoted
+    this.#unnoted = undefined
+    return heard
+  }
+
+  /**
+   * Returns why the run must fail, if it must, and then makes the wait return its signal. Ask when
+   * the function has received all outcomes, and before a wait gets another one.
+   * @param ending Set if the function has returned.
+   */
+  async problem(
+    dependsOn: DependsOn,
+    ending: 'completes' | 'continues' | undefined,
+  ): Promise<string | undefined> {
+    for (const [name, doubts] of this.#doubts)
+      for (const doubt of doubts) {
+        const { signal, wait } = doubt
+        const rival = this.#rivalOf(doubt)
+        // A run that completes over a signal of `startOrSignal` would begin again with it.
+        const goesOn = ending === 'continues' || (ending && signal.start !== undefined)
+        if (rival === undefined && !goesOn) continue
+        if (await dependsOn(name)) {
+          this.#hear(name)
+          break
+        }
+        this.#returnSignal(doubt)
+        return problemText('signal is unheard', wait, signal.name, rival?.name)
+      }
+    return undefined
+  }
+
+  /** Returns a wait that may be meant to get the signal, because it began after the race. */
+  #rivalOf({ signal, step }: Doubt): WaitStep | undefined {
+    const rival = this.#waits.newestFor(signal.name)
+    if (rival === undefined) return undefined
+    if (step.kind === 'wait') {
+      const { awaitedAt = Number.POSITIVE_INFINITY } = this.#uses.get(step.name) ?? {}
+      return (this.#uses.get(rival.name)?.begunAt ?? 0) > awaitedAt ? rival : undefined
+    }
+    let outermost: OpenStep = rival
+    while (outermost.outer !== undefined) outermost = outermost.outer.step
+    return outermost.after > step.after ? rival : undefined
+  }
+
+  #returnSignal({ signal, wait }: Doubt): void {
+    const { records } = this.#store.history
+    const own = records.map(({ record }) => record).filter(({ name }) => name === wait)
+    const waiting = own.findLast(({ state }) => state === 'waiting') ?? (own.at(-1) as StepRecord)
+    this.#store.append({
+      ...waiting,
+      ...{ state: 'waiting', returned_signal: signal.place },
+      ...{ signal: undefined, may_have_lost: undefined, reopened_for: undefined },
+    })
+  }
+
+  #hear(step: string): void {
+    if (!this.#doubts.delete(step)) return
+    this.#heard.add(step)
+    this.#unnoted ??= []
+    this.#unnoted.push(step)
+  }
+
+  #catchUp(): void {
+    const { records } = this.#store.history
+    for (const { record } of records.slice(this.#readLength)) {
+      const outer = outerOf(record)
+      if (outer !== undefined && record.note === undefined)
+        this.#inner.set(outer, (this.#inner.get(outer) ?? new Set()).add(record.name))
+      for (const step of record.heard ?? []) this.#heard.add(step)
+    }
+    this.#readLength = records.length
+  }
+
+  /** Returns the latest records of a step and of all steps inside it. */
+  #recordsWithin({ name }: StepRecord): StepRecord[] {
+    const names = new Set([name])
+    for (const outer of names) for (const inner of this.#inner.get(outer) ?? []) names.add(inner)
+    return [...names].flatMap((one) => this.#store.history.lastRecord(one) ?? [])
+  }
+
+  #now(): number {
+    if (this.#isTurning) return this.#turn
+    this.#isTurning = true
+    void Promise.resolve().then(() => {
+      this.#isTurning = false
+    })
+    return ++this.#turn
+  }
+}
+
+function outerOf({ assumed_inside, inside }: StepRecord): string | undefined {
+  return inside ?? assumed_inside
+}
