@@ -7,8 +7,8 @@ import { AwaitProbe } from './await-probe.ts'
 import { watchAwaits } from './await-watch.ts'
 import type { Ending } from './branches.ts'
 import { Execution } from './execution.ts'
-import { NEVER, type OpenStep, type StepMove } from './open-step.ts'
 import { NextGeneration } from './next-generation.ts'
+import { NEVER, type OpenStep, type StepMove } from './open-step.ts'
 
 /** Calls the function in an execution. */
 type Start = (execution: Execution) => Promise<void>

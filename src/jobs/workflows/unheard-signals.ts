@@ -26,8 +26,8 @@ import type { WaitStep } from './wait-step.ts'
 interface Use {
   readonly begunAt: number
   awaitedAt?: number
-  /** Whether a callback or a combinator has got the promise, and not only an `await`. */
-  hasCallback?: true
+  /** Whether anything but a single `await` has got the promise, such as a callback or a race. */
+  isPassedOn?: true
   hasOutcome?: true
 }
 
@@ -73,16 +73,16 @@ export class UnheardSignals {
     const use: Use = { begunAt: this.#now() }
     this.#uses.set(wait, use)
     return watchAwaits(promise, (how) => {
+      if (how === 'then' || use.awaitedAt !== undefined) use.isPassedOn = true
       use.awaitedAt = this.#now()
-      if (how === 'then') use.hasCallback = true
       if (use.hasOutcome) this.#hear(wait)
     })
   }
 
   /** Whether the code may have put this wait into a race, and gone on without it. */
   mayHaveLost(wait: string): boolean {
-    const { awaitedAt, hasCallback = false } = this.#uses.get(wait) ?? {}
-    return awaitedAt !== undefined && (hasCallback || this.#stepBegunAt > awaitedAt)
+    const { awaitedAt, isPassedOn = false } = this.#uses.get(wait) ?? {}
+    return awaitedAt !== undefined && (isPassedOn || this.#stepBegunAt > awaitedAt)
   }
 
   stepBegins(): void {

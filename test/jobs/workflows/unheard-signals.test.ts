@@ -168,7 +168,10 @@ describe.each(SETTINGS)('replayed: $isReplayed, traced: $isTraced', (setting) =>
   const nth = (run: RunContext, n: number) => run.waitFor('paid', { step: `paid ${n}` })
 
   it.each<[string, Define]>([
-    ['awaits a promise with a handler', async (run) => [await handled(first(run)), await late(run)]],
+    [
+      'awaits a promise with a handler',
+      async (run) => [await handled(first(run)), await late(run)],
+    ],
     ['awaits two waits together', (run) => Promise.all([first(run), late(run)].map(handled))],
     [
       'awaits two helpers together',
@@ -315,8 +318,10 @@ describe('a run that has failed for a signal that it did not hear', () => {
     const { fabric, node, run } = await paid(invoice(handWritten))
     const exported = await fabric.settle(exportRun(node, 'invoice', run.id))
     const report = await replay(exported, (node) => node.workflow('invoice', invoice(handWritten)))
-    console.log('REPORT', JSON.stringify(report))
-    expect(JSON.stringify(report)).toMatch(REFUSAL)
+    expect(report).toMatchObject({
+      differences: [],
+      ending: expect.stringContaining("the wait 'in time' has taken the signal"),
+    })
   })
 })
 

@@ -160,7 +160,8 @@ export const PATCHES = {
     group: 'work',
     replaces: ['Promise.{race,any}'],
     also: 'It is a part of `rejections`. Only the function of a workflow, and a step that has inner steps, get the replacements, which give the same results.',
-    without: 'A `waitFor` that has lost such a race can use up a signal.',
+    without:
+      'A `waitFor` that has lost such a race takes its signal, so a later wait for that signal fails the run.',
   },
   'bun-rejections': {
     group: 'work',
