@@ -194,7 +194,8 @@ export class RunDriver {
     const input = await inputOf(this.#deps, store)
     const execution = this.#deps.createExecution(this.#deps, store, reading)
     const startDry = async (dry: Execution) => this.#call(dry, await inputOf(this.#deps, dry.store))
-    execution.dependsOn = (step) => dependsOn(step, execution, startDry)
+    const check = (step: string) => dependsOn(step, execution, startDry)
+    execution.dependsOn = check
     this.#call(execution, input)
     return execution
   }
