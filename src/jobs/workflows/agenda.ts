@@ -118,13 +118,21 @@ export class Agenda {
     heapPush(this.#due, due, isDueBefore)
   }
 
-  /** Takes the step whose signal or deadline came first. */
-  takeDue(): Due | undefined {
-    while (this.#due.length > 0) {
-      const due = heapPop(this.#due, isDueBefore) as Due
-      if (this.#dueOf.get(due.step) === due && this.#dueOf.delete(due.step)) return due
+  /** The step that {@link takeDue} would return. */
+  get nextDue(): OpenStep | undefined {
+    for (let [due] = this.#due; due !== undefined; [due] = this.#due) {
+      if (this.#dueOf.get(due.step) === due) return due.step
+      heapPop(this.#due, isDueBefore)
     }
     return undefined
+  }
+
+  /** Takes the step whose signal or deadline came first. */
+  takeDue(): Due | undefined {
+    const step = this.nextDue
+    if (step === undefined) return undefined
+    this.#dueOf.delete(step)
+    return heapPop(this.#due, isDueBefore)
   }
 }
 

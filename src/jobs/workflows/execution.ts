@@ -36,7 +36,7 @@ import type { Reading } from './patch-answers.ts'
 import { RunRejections } from './run-rejections.ts'
 import type { RunStore } from './run-store.ts'
 import { StepNames } from './step-names.ts'
-import { type DependsOn, UnheardSignals } from './unheard-signals.ts'
+import { type Situation, UnheardSignals } from './unheard-signals.ts'
 import { UntracedSteps } from './untraced-steps.ts'
 import { WaitStep } from './wait-step.ts'
 import { windDown } from './wind-down.ts'
@@ -66,7 +66,7 @@ export class Execution implements StepHost {
   readonly lastWaits: LastWaits
   readonly unheard: UnheardSignals
   /** The driver sets it, because it takes another call of the function. */
-  dependsOn: DependsOn = async () => false
+  dependenceOf: Situation['dependenceOf'] = async () => 'independent'
   /** The place of the last outcome that the function has received before it ended. */
   lastOutcome: number | undefined
   readonly #agenda = new Agenda()
@@ -262,7 +262,7 @@ export class Execution implements StepHost {
     if (agenda.nextOutcome !== outcome) return true
     if (outcome === undefined && this.unheard.hasDoubts && (await this.#checkDoubts())) return true
     if (outcome === undefined && (await this.#decide())) return true
-    this.#startActs()
+    if (outcome === undefined || !this.unheard.isUndecided) this.#startActs()
     // The store may have changed while this method was waiting.
     return agenda.unreviewed.size > 0
   }
@@ -388,7 +388,12 @@ export class Execution implements StepHost {
     const hasReturned = state.is === 'ending' && state.cancelReason === undefined
     const ending = hasReturned && 'result' in state.ending ? state.ending : undefined
     const end = ending?.result instanceof NextGeneration ? 'continues' : ending && 'completes'
-    const problem = await this.unheard.problem(this.dependsOn, end)
+    const problem = await this.unheard.problem({
+      ending: end,
+      due: agenda.nextDue,
+      progress: 2 * begun - agenda.size,
+      dependenceOf: this.dependenceOf,
+    })
     if (problem !== undefined) this.halt(problem)
     const hasNews = signalCount !== history.signalCount || agenda.nextOutcome !== undefined
     return hasNews || state !== this.#state || begun !== agenda.begun
@@ -429,6 +434,8 @@ export class Execution implements StepHost {
     if (!this.#idling.isRunning || !this.#mayAct(step) || !store.isCurrent) return
     // Another branch may win in this very reaction, or by an outcome that is already stored.
     if (step.branch.isInRace) return
+    // The run may be about to fail for a signal that its function has not heard.
+    if (this.unheard.isUndecided) return
     // It is not known yet whether this code may continue the run.
     if (this.fit.needsCheck) return
     // After a crash, a replay must come to this step again. It does so only if the outcomes and the

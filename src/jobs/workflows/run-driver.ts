@@ -12,7 +12,7 @@ import { HandledMessage, type QueuedMessage } from '../client/queued-message.ts'
 import { RunTrace } from '../client/run-traces.ts'
 import { conclude } from './conclusion.ts'
 import { deliveryScopes } from './delivery-scopes.ts'
-import { dependsOn } from './dry-run.ts'
+import { dependenceOf } from './dry-run.ts'
 import { handleEndedRun } from './ended-runs.ts'
 import type { Execution, Verdict } from './execution.ts'
 import type { HandBack } from './execution-state.ts'
@@ -27,6 +27,7 @@ import { attributesOfRun } from './run-attributes.ts'
 import { inputOf } from './run-input.ts'
 import { RunStore } from './run-store.ts'
 import { RunningStepAttempts } from './running-attempts.ts'
+import type { Question } from './unheard-signals.ts'
 import type { WorkflowOptions } from './workflow-api.ts'
 import { WorkflowCrashError, WorkflowDefinitionError } from './workflow-errors.ts'
 
@@ -194,8 +195,8 @@ export class RunDriver {
     const input = await inputOf(this.#deps, store)
     const execution = this.#deps.createExecution(this.#deps, store, reading)
     const startDry = async (dry: Execution) => this.#call(dry, await inputOf(this.#deps, dry.store))
-    const check = (step: string) => dependsOn(step, execution, startDry)
-    execution.dependsOn = check
+    const check = (question: Question) => dependenceOf(question, execution, startDry)
+    execution.dependenceOf = check
     this.#call(execution, input)
     return execution
   }

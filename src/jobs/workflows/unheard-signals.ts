@@ -36,10 +36,31 @@ interface Doubt {
   readonly step: OpenStep
   readonly wait: string
   readonly signal: PlacedSignal
+  /** The latest wait that may have been meant to get the signal. */
+  rival?: string | undefined
 }
 
-/** Resolves with whether the function depends on the outcome of this step. */
-export type DependsOn = (step: string) => Promise<boolean>
+/** Asks whether the function depends on the outcome of `step`, which has the signal at a place. */
+export interface Question {
+  readonly step: string
+  readonly signal: number
+  /** The later wait that may be meant to get the signal. */
+  readonly rival: string | undefined
+}
+
+/** It is `unknown` while other open steps may be all that the function is waiting for. */
+export type Dependence = 'dependent' | 'independent' | 'unknown'
+
+/** Where the execution stands when its doubts are checked. */
+export interface Situation {
+  /** It is set if the function has returned. */
+  readonly ending: 'completes' | 'continues' | undefined
+  /** The step that is about to get its signal or its timeout. */
+  readonly due: OpenStep | undefined
+  /** It changes whenever a step begins or ends. */
+  readonly progress: number
+  dependenceOf(question: Question): Promise<Dependence>
+}
 
 export class UnheardSignals {
   readonly #store: RunStore
@@ -49,6 +70,8 @@ export class UnheardSignals {
   readonly #doubts = new Map<string, Doubt[]>()
   /** The step to whose outcome the function is reacting. */
   #reactingTo: string | undefined
+  /** For the name of a signal, the `progress` at which a dry run last had no answer. */
+  readonly #unknownAt = new Map<string, number>()
   readonly #heard = new Set<string>()
   /** The heard steps that no record names yet. */
   #unnoted: string[] | undefined
@@ -66,6 +89,12 @@ export class UnheardSignals {
 
   get hasDoubts(): boolean {
     return this.#doubts.size > 0
+  }
+
+  /** Whether a dry run has left a doubt open, so that no step may act before the next check. */
+  get isUndecided(): boolean {
+    if (this.#unknownAt.size === 0) return false
+    return [...this.#doubts.values()].flat().some(({ rival }) => rival !== undefined)
   }
 
   /** Returns the same promise, which the code of the workflow is about to get for this wait. */
@@ -126,27 +155,41 @@ export class UnheardSignals {
   /**
    * Returns why the run must fail, if it must, and then makes the wait return its signal. Ask when
    * the function has received all outcomes, and before a wait gets another one.
-   * @param ending Set if the function has returned.
    */
-  async problem(
-    dependsOn: DependsOn,
-    ending: 'completes' | 'continues' | undefined,
-  ): Promise<string | undefined> {
-    for (const [name, doubts] of this.#doubts)
+  async problem(situation: Situation): Promise<string | undefined> {
+    for (const doubts of this.#doubts.values())
       for (const doubt of doubts) {
-        const { signal, wait } = doubt
-        const rival = this.#rivalOf(doubt)
-        // A run that completes over a signal of `startOrSignal` would begin again with it.
-        const goesOn = ending === 'continues' || (ending && signal.start !== undefined)
-        if (rival === undefined && !goesOn) continue
-        if (await dependsOn(name)) {
-          this.#hear(name)
-          break
-        }
+        if (!(await this.#isUnheard(doubt, situation))) continue
         this.#returnSignal(doubt)
-        return problemText('signal is unheard', wait, signal.name, rival?.name)
+        return problemText('signal is unheard', doubt.wait, doubt.signal.name, doubt.rival)
       }
     return undefined
+  }
+
+  /** A doubt that a dry run leaves open stays, until its rival is about to end or has gone. */
+  async #isUnheard(doubt: Doubt, situation: Situation): Promise<boolean> {
+    const { dependenceOf, due, ending, progress } = situation
+    const { name, place, start } = doubt.signal
+    const rival = this.#rivalOf(doubt)
+    doubt.rival = rival?.name ?? doubt.rival
+    // A run that completes over a signal of `startOrSignal` would begin again with it.
+    const goesOn = ending === 'continues' || (ending !== undefined && start !== undefined)
+    if (!this.#doubts.has(doubt.step.name) || (doubt.rival === undefined && !goesOn)) return false
+    const isDue = rival === due && this.#waits.firstFor(name) === due
+    const isLastChance = goesOn || rival === undefined || isDue
+    if (!isLastChance && this.#unknownAt.get(name) === progress) return false
+    const step = doubt.step.name
+    const dependence = await dependenceOf({ step, signal: place, rival: rival?.name })
+    switch (dependence) {
+      case 'dependent':
+        this.#hear(step)
+        return false
+      case 'independent':
+        return true
+      case 'unknown':
+        this.#unknownAt.set(name, progress)
+        return isLastChance
+    }
   }
 
   /** Returns a wait that may be meant to get the signal, because it began after the race. */

@@ -103,6 +103,11 @@ const RACES: [string, Define][] = [
     'a race against a promise that had settled',
     (run) => due(run).then(() => byHand([viaHelper(first(run)), Promise.resolve()])),
   ],
+  [
+    'a hand-written race in a branch',
+    (run) =>
+      run.race({ one: (run) => handWritten(run).then(() => run.sleep('stay', 3_000)) }).then(noop),
+  ],
   ['a race in a shield', (run) => Promise.race([run.shield(first), due(run)])],
   ['a race in a step', (run) => Promise.race([run.step('ask', () => first(run)), due(run)])],
   ['a plain race', plain],
@@ -125,8 +130,33 @@ describe.each(SETTINGS)('replayed: $isReplayed, traced: $isTraced', (setting) =>
     ['only looks', (run) => run.waitFor('paid', { step: 'late', timeoutMs: 0 })],
     ['has a list', (run) => run.waitFor(['refused', 'paid'], { step: 'late' })],
     ['is inside a step', (run) => run.step('ask', () => late(run))],
+    ['is in run.race', (run) => run.race({ late, end: (run) => run.sleep('end', 900) })],
+    [
+      'is awaited with another one, in a branch that loses',
+      (run) =>
+        run.race({
+          both: (run) => Promise.all([late(run), run.waitFor('other')]),
+          end: (run) => run.sleep('end', 900),
+        }),
+    ],
+    ['is awaited with a shorter sleep', (run) => Promise.all([late(run), run.sleep('too', 900)])],
+    ['is awaited with a longer sleep', (run) => Promise.all([late(run), run.sleep('too', 30_000)])],
+    [
+      'has no timeout, and is awaited with a sleep beside a listener',
+      (run) => {
+        void run.waitFor('other')
+        return Promise.all([run.waitFor('paid', { step: 'late' }), run.sleep('too', 900)])
+      },
+    ],
   ])('the run fails if the later wait %s', async (_, again) => {
     expect((await paid(invoice(handWritten, again), setting)).result).toMatch(REFUSAL)
+  })
+
+  it('the run fails if the race is in a branch that loses later', async () => {
+    const one: Define = (run) => handWritten(run).then(() => run.sleep('stay', 5_000))
+    const race: Define = (run) =>
+      run.race({ one, two: (run) => run.sleep('two', 2_000) }).then(noop)
+    expect((await paid(invoice(race), setting)).result).toMatch(REFUSAL)
   })
 
   it('the run fails although a second signal is there for the later wait', async () => {
@@ -218,6 +248,16 @@ describe.each(SETTINGS)('replayed: $isReplayed, traced: $isTraced', (setting) =>
         },
       ],
     ),
+    ...[0, 1_500, 3_000].map((ms): [string, Define] => [
+      `awaits a wait together with one that begins after ${ms} ms, and with a sleep`,
+      async (run) => {
+        const second = run.sleep('pause', ms).then(() => late(run))
+        return (await Promise.all([handled(first(run)), second, run.sleep('other', 3_500)])).slice(
+          0,
+          2,
+        )
+      },
+    ]),
     [
       'has a listener that begins again',
       async (run) => {
@@ -323,6 +363,15 @@ describe('a run that has failed for a signal that it did not hear', () => {
       ending: expect.stringContaining("the wait 'in time' has taken the signal"),
     })
   })
+})
+
+it('lets a function ignore which branch has won, while the other one takes time to end', async () => {
+  const slow: Define = (run) => run.step('slow', () => pause(1_500))
+  const define: Define = async (run) => {
+    const { value } = await run.race({ first: (run) => handled(first(run)), slow })
+    return [value, await late(run)]
+  }
+  expect((await paid(define, { times: [1_000, 4_000] })).result).toEqual([49, 50])
 })
 
 it('checks each signal once, however often the run is replayed', async () => {
