@@ -14,6 +14,11 @@ type SizeSettings = Pick<Settings, 'clientMessageBytesMax' | 'peerMessageBytesMa
 
 /** A message of fewer characters fits every link that can carry the node's own frames. */
 const UNCHECKED_CHARACTERS = 1_024
+/**
+ * Up to this size, a message that fits the narrowest known link needs no look at its own links. A
+ * larger one does, because a link to a Python node can fall back to a limit above this size.
+ */
+const SMALL_BYTES = 512 * 1_024
 /** The room for the routing headers and the trace context of a copy. */
 const ENVELOPE_BYTES = 2_048
 
@@ -37,6 +42,8 @@ export class PublicationSizes {
     const { text, topic } = message
     if (text.length < UNCHECKED_CHARACTERS) return
     const { clientMessageBytesMax, peerMessageBytesMax } = this.#settings
+    const lowestBytes = this.#limits?.lowestBytes ?? peerMessageBytesMax
+    if (fits(message, Math.min(lowestBytes, peerMessageBytesMax, SMALL_BYTES))) return
     const limit = this.#limits?.ofFirstHops(topic) ?? {
       bytesMax: Math.max(clientMessageBytesMax, peerMessageBytesMax),
       node: undefined,
