@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest'
 import { sampled } from '../../support/sampled.ts'
 import { generateCase, printCase, smallerCases } from './generated/cases.ts'
 import { CASE_SIZE, checkSeed } from './generated/explore.ts'
+import type { Part } from './generated/programs.ts'
 import { runCase } from './generated/trial.ts'
 import { simulated } from './generated/worlds.ts'
 
@@ -28,6 +29,25 @@ describe('generated programs', () => {
     const given = generateCase(2_013_306, CASE_SIZE, { features })
     expect(given.faults.map(({ kind }) => kind)).toEqual(expect.arrayContaining(['freeze', 'roll']))
     expect(await runCase(simulated, given)).toEqual([])
+  })
+
+  it('get the stored outcome of a step that a late cancellation makes them ask for later', async () => {
+    const step = (name: string, ms: number): Part => {
+      return { kind: 'step', name, work: { ms, failures: 0, isAbortable: true }, retryDelayMs: 0 }
+    }
+    const waitThen = (signal: string, cleanup: Part): Part => {
+      const wait: Part = { kind: 'wait', name: signal, signals: [signal] }
+      return { kind: 'finally', name: `after ${signal}`, parts: [wait, cleanup] }
+    }
+    // The deadline passes during 'tidy', after the function has returned. In the replay, 'last'
+    // rejects, and 'undo' keeps the wait for 'stop' open, so that 'tidy' is asked for after it.
+    const parts: Part[] = [
+      { kind: 'catch', name: 'winner', parts: [step('last', 10), step('undo', 10)] },
+      waitThen('go', waitThen('stop', step('tidy', 2_000))),
+    ]
+    const part: Part = { kind: 'race', name: 'race', parts }
+    const programs = [{ part, timeoutMs: 500, number: 0, startMs: 0, events: [], isForced: false }]
+    expect(await runCase(simulated, { seed: 1, features: [], faults: [], programs })).toEqual([])
   })
 
   it('shrink to a small program that is printed as TypeScript', () => {

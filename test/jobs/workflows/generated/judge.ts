@@ -36,6 +36,8 @@ export class Judge {
   readonly #seen: GenerationObservations
   readonly #model: Interpreter
   readonly #used = new Set<number>()
+  /** The overtaken records whose steps the function has not asked for yet, oldest first. */
+  readonly #unasked = new Set<StepRecord>()
 
   /** @throws {Violation} If the run has had effects on both paths of a change. */
   constructor(evidence: Evidence) {
@@ -70,10 +72,11 @@ export class Judge {
         model.cancel()
         await model.idle()
       }
-      if (place >= cancelledAt && place < notedAt) this.#applyOvertaken(record)
+      if (place >= cancelledAt && place < notedAt) this.#noteOvertaken(record)
       else if (record.answer?.outcome === 'refused') this.#used.add(record.signal as number)
       else if (this.#reachesFunction(record)) this.#apply(record)
-      await model.idle()
+      do await model.idle()
+      while (this.#applyNextOvertaken())
     }
   }
 
@@ -180,16 +183,30 @@ export class Judge {
     return record.retry === undefined || records.at(-1)?.retry !== record.retry
   }
 
-  /** Applies a record that was stored before the cancellation, and is replayed after it. */
-  #applyOvertaken(record: StepRecord): void {
-    const step = this.#model.open.get(record.name)
-    if (step !== undefined && !step.isCancelled) {
-      if (record.is_cancelled !== true && this.#reachesFunction(record)) this.#apply(record)
-      return
-    }
+  /** Keeps a record that was stored before the cancellation, and is replayed after it. */
+  #noteOvertaken(record: StepRecord): void {
     if (record.signal !== undefined) this.#used.add(record.signal)
-    if (step !== undefined && record.state !== 'waiting' && this.#reachesFunction(record))
-      this.#model.settle(record.name, { error: '' })
+    if (record.state !== 'waiting' && this.#reachesFunction(record)) this.#unasked.add(record)
+  }
+
+  /**
+   * The cancelled function takes another way than the one that has stored these records. So it may
+   * ask for their steps later, or never. A stored step does not run again, unless it was cancelled
+   * and is now needed. Returns false if the function waits for none of them.
+   */
+  #applyNextOvertaken(): boolean {
+    const model = this.#model
+    const record = this.#unasked.values().find(({ name }) => model.open.has(name))
+    if (record === undefined) return false
+    this.#unasked.delete(record)
+    if (model.open.get(record.name)?.isCancelled) model.settle(record.name, { error: '' })
+    else if (record.is_cancelled !== true) {
+      // The signal has been kept for this step.
+      if (record.signal !== undefined) this.#used.delete(record.signal)
+      this.#apply(record)
+      if (record.signal !== undefined) this.#used.add(record.signal)
+    }
+    return true
   }
 
   #apply(record: StepRecord): void {
