@@ -10,6 +10,10 @@ import type { Part } from './generated/programs.ts'
 import { runCase } from './generated/trial.ts'
 import { simulated } from './generated/worlds.ts'
 
+function step(name: string, ms: number): Part {
+  return { kind: 'step', name, work: { ms, failures: 0, isAbortable: true }, retryDelayMs: 0 }
+}
+
 describe('generated programs', () => {
   it('end as the interpreter does', async () => {
     for (let seed = 1; seed <= sampled(8); seed++) await checkSeed(simulated, seed)
@@ -32,9 +36,6 @@ describe('generated programs', () => {
   })
 
   it('get the stored outcome of a step that a late cancellation makes them ask for later', async () => {
-    const step = (name: string, ms: number): Part => {
-      return { kind: 'step', name, work: { ms, failures: 0, isAbortable: true }, retryDelayMs: 0 }
-    }
     const waitThen = (signal: string, cleanup: Part): Part => {
       const wait: Part = { kind: 'wait', name: signal, signals: [signal] }
       return { kind: 'finally', name: `after ${signal}`, parts: [wait, cleanup] }
@@ -49,6 +50,32 @@ describe('generated programs', () => {
     const programs = [{ part, timeoutMs: 500, number: 0, startMs: 0, events: [], isForced: false }]
     expect(await runCase(simulated, { seed: 1, features: [], faults: [], programs })).toEqual([])
   })
+
+  const rivals: Record<string, Part> = {
+    wait: { kind: 'wait', name: 'rival', signals: ['go'] },
+    cleanup: {
+      kind: 'finally',
+      name: 'loser',
+      parts: [
+        { kind: 'wait', name: 'rival', signals: ['go'] },
+        { kind: 'wait', name: 'cleanup', signals: ['stop'], timeoutMs: 0 },
+      ],
+    },
+  }
+  it.each(Object.entries(rivals))(
+    'take back the %s of a loser if a late signal reopens the wait that has won',
+    async (_, rival) => {
+      const poll: Part = { kind: 'wait', name: 'poll', signals: ['late'], timeoutMs: 0 }
+      const part: Part = { kind: 'branches', name: 'race', parts: [poll, rival] }
+      // The worker's first two writes are answered late, and the signal comes during the second.
+      const faults = [0, 1].flatMap((index) =>
+        [0, 100].map((atMs) => ({ kind: 'late', atMs, index, fun: 'step' }) as const),
+      )
+      const events = [{ atMs: 4_000, signal: 'late' }]
+      const programs = [{ part, events, number: 0, startMs: 10, isForced: false }]
+      expect(await runCase(simulated, { seed: 1, features: [], faults, programs })).toEqual([])
+    },
+  )
 
   it('shrink to a small program that is printed as TypeScript', () => {
     const hasChild = (given: Parameters<typeof printCase>[0]) =>

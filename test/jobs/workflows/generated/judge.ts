@@ -67,12 +67,14 @@ export class Judge {
     await model.idle()
     const notedAt = records.findIndex(({ note }) => note === 'cancellation')
     const cancelledAt = records[notedAt]?.before ?? notedAt
+    const afterTimeout = waitsAfterReopenedTimeouts(records)
     for (const [place, record] of records.entries()) {
       if (place === cancelledAt) {
         model.cancel()
         await model.idle()
       }
-      if (place >= cancelledAt && place < notedAt) this.#noteOvertaken(record)
+      const isOvertaken = (place >= cancelledAt && place < notedAt) || afterTimeout.has(record)
+      if (isOvertaken) this.#noteOvertaken(record)
       else if (record.answer?.outcome === 'refused') this.#used.add(record.signal as number)
       else if (this.#reachesFunction(record)) this.#apply(record)
       do await model.idle()
@@ -169,9 +171,13 @@ export class Judge {
     const { followed_by: followedBy, name, note } = record
     if (note !== undefined || followedBy !== undefined || this.#isReset(record)) return false
     const { part, records } = this.#evidence
-    // A wait goes on after its timeout if a signal came before the run could complete.
+    // A wait goes on after its timeout if a signal came before the run could complete. So do the
+    // waits that this timeout had cancelled.
+    const next = records.slice(records.indexOf(record) + 1).find((other) => other.name === name)
     const isReopened =
-      record.state === 'timed_out' && records.findLast((other) => other.name === name) !== record
+      record.state === 'timed_out'
+        ? next !== undefined
+        : record.is_cancelled === true && next?.reopened_for !== undefined
     return !isReopened && placeOf(part, name)?.isInner !== true
   }
 
@@ -183,14 +189,14 @@ export class Judge {
     return record.retry === undefined || records.at(-1)?.retry !== record.retry
   }
 
-  /** Keeps a record that was stored before the cancellation, and is replayed after it. */
+  /** Keeps a record that a late cancellation, or the signal of a reopened wait, has overtaken. */
   #noteOvertaken(record: StepRecord): void {
     if (record.signal !== undefined) this.#used.add(record.signal)
     if (record.state !== 'waiting' && this.#reachesFunction(record)) this.#unasked.add(record)
   }
 
   /**
-   * The cancelled function takes another way than the one that has stored these records. So it may
+   * The replayed function takes another way than the one that has stored these records. So it may
    * ask for their steps later, or never. A stored step does not run again, unless it was cancelled
    * and is now needed. Returns false if the function waits for none of them.
    */
@@ -268,6 +274,21 @@ export class Judge {
       wanted.includes(name) && !this.#used.has(place) ? place : [],
     )
   }
+}
+
+/**
+ * Returns the records from each timeout that was taken back up to the reopening of its wait. The
+ * function may only have waited in vain in between, so the record of any other step is left out.
+ */
+function waitsAfterReopenedTimeouts(records: readonly StepRecord[]): Set<StepRecord> {
+  const between = records.flatMap((record, at) => {
+    if (record.reopened_for === undefined) return []
+    const endedAt = records.slice(0, at).findLastIndex(({ name }) => name === record.name)
+    return records[endedAt]?.state === 'timed_out' ? records.slice(endedAt, at + 1) : record
+  })
+  return new Set(
+    between.filter(({ kind, signal }) => ['wait', 'sleep'].includes(kind) && signal === undefined),
+  )
 }
 
 /**
