@@ -298,7 +298,11 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     })
     for (let run = 0; run < 3; run++) await worker.workflows.start('invoice', null)
     await worker.work(CALL)
-    await vi.waitFor(async () => expect(await problemsIn(0, clusterId)).toHaveLength(1), PATIENTLY)
+    // If the call crosses the end of an interval, its dead letters may be found first, and the
+    // failing step only half a minute later.
+    await expect
+      .poll(() => problemsIn(0, clusterId), PATIENTLY)
+      .toMatchObject([{ code: 'work_failing' }])
     return clusterId
   }
 
