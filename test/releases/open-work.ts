@@ -2,7 +2,6 @@
  * Work of every kind that is left open at one time and finished at another, so that a test can
  * replace nodes and workers in between.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { Client } from 'pg'
 import { expect } from 'vitest'
 import type * as Mpreg from '../../src/index.ts'
@@ -28,6 +27,8 @@ const PATIENCE_MS = 60_000
 export interface Scene {
   /** It starts and signals the runs. */
   readonly client: Mpreg.Client
+  /** Resolves when every node lists the queue. */
+  untilKnown(queue: string): Promise<void>
   /** The effects that the workers have recorded so far. */
   readonly effects: readonly string[]
   /** With it, some signals are sent in transactions. */
@@ -217,20 +218,15 @@ async function openJobs(scene: Scene, queue: string, consumer: Mpreg.Client): Pr
   const released = Promise.withResolvers<void>()
   const begun = new Set<unknown>()
   await scene.client.declareQueue(queue, { ...QUICK_RETURN, maxRetries: 20 })
+  // A node of 0.8.0 confirms a declaration after 250 ms, even if another has not heard of it yet.
+  await scene.untilKnown(queue)
   consumer.consume(
     queue,
     ({ payload }) => begun.add(payload) && released.promise.then(() => `page ${payload}`),
     { concurrency: 20, onError() {} },
   )
-  // On a busy machine, a node may take longer to learn of a new queue than a send waits for that.
-  const deadlineMs = Date.now() + PATIENCE_MS
-  const submit = (payload: string, after?: Mpreg.Job[]): Promise<Mpreg.Job> =>
-    scene.client.submit(queue, payload, { after }).catch((error: Error) => {
-      if (!error.message.includes('QueueNotFoundError') || Date.now() > deadlineMs) throw error
-      return sleep(100).then(() => submit(payload, after))
-    })
-  const first = await submit('one')
-  const second = await submit('two', [first])
+  const first = await scene.client.submit(queue, 'one')
+  const second = await scene.client.submit(queue, 'two', { after: [first] })
   await scene.client.workflows.start('printer', queue, { id: queue })
   await expect.poll(() => begun).toEqual(new Set(['one', 'of a run']))
   return async ({ client }) => {

@@ -115,6 +115,12 @@ it.for(STORAGES)(
     const scene: Scene = {
       client: cluster as unknown as Client,
       databaseUrl: databaseUrl ?? undefined,
+      async untilKnown(queue) {
+        for (const url of urls) {
+          await using node = await connect({ url })
+          await expect.poll(() => node.call('queue_list', queue), { message: url }).toHaveLength(1)
+        }
+      },
       get effects() {
         return readFileSync(effectsFile, 'utf8').split('\n')
       },

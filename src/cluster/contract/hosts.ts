@@ -204,8 +204,9 @@ export interface FabricHost {
   /**
    * Resolves when the linked nodes have received this node's changes, and this node has received
    * theirs. Returns undefined if no node is linked.
+   * @param isAwaited Selects the nodes that get five seconds to reply. The others get 250 ms.
    */
-  synced(): Promise<void> | undefined
+  synced(isAwaited?: (nodeId: string) => boolean): Promise<void> | undefined
 }
 
 export interface FabricHubs {

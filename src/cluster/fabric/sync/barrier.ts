@@ -11,6 +11,7 @@
 import type { Cancel, Env } from '../../../core/base/index.ts'
 import type { SyncState } from '../../../core/wire/index.ts'
 import { BARRIER_PAUSE_MS, BARRIER_TIMEOUT_MS } from './constants.ts'
+import { type Debtors, OwedReplies } from './owed-replies.ts'
 
 export interface BarrierDeps {
   readonly env: Pick<Env, 'clock' | 'timers'>
@@ -29,12 +30,15 @@ export interface BarrierDeps {
  */
 interface Round {
   readonly waiting: Map<string, number>
+  /** Unlike `waiting`, this is kept up to date after the run has ended. */
+  readonly debtors: Debtors
   readonly done: Promise<void>
   readonly finish: () => void
 }
 
 export class Barrier {
   readonly #deps: BarrierDeps
+  readonly #owed: OwedReplies
   #current: Round | undefined
   /**
    * The round for callers that arrived while `#current` was running, because its result may be too
@@ -46,15 +50,21 @@ export class Barrier {
 
   constructor(deps: BarrierDeps) {
     this.#deps = deps
+    this.#owed = new OwedReplies(deps.env)
   }
 
   /**
    * Returns a promise that resolves when this node is in sync with the currently linked nodes, or
    * when the wait for their replies times out. Returns undefined if no node is linked.
+   * @param isAwaited Selects the peers that get much more time. It is asked repeatedly.
    */
-  wait(): Promise<void> | undefined {
+  wait(isAwaited?: (peer: string) => boolean): Promise<void> | undefined {
     if (this.#deps.peers().length === 0) return undefined
-    if (this.#next !== undefined) return this.#next.done
+    const { debtors, done } = this.#next ?? this.#newRound()
+    return isAwaited === undefined ? done : done.then(() => this.#owed.wait(debtors, isAwaited))
+  }
+
+  #newRound(): Round {
     const round = createRound()
     const isPausing = this.#deps.env.clock.monotonic() < this.#startedMs + BARRIER_PAUSE_MS
     if (this.#current === undefined && !isPausing) this.#start(round)
@@ -62,7 +72,7 @@ export class Barrier {
       this.#next = round
       if (this.#current === undefined) this.#end()
     }
-    return round.done
+    return round
   }
 
   /**
@@ -72,20 +82,27 @@ export class Barrier {
     peer: string,
     { node_id, since, version, whole }: Pick<SyncState, 'node_id' | 'since' | 'version' | 'whole'>,
   ): void {
-    if (node_id !== peer || this.#current === undefined) return
     const isWhole = whole === undefined || version >= whole
+    if (node_id !== peer || !isWhole) return
+    this.#owed.answered(peer, since)
     // An update that the peer sent unprompted may cross the request. It is not mistaken for the
     // reply, because it starts at a later version: the one that this node already holds.
-    if (isWhole && since <= (this.#current.waiting.get(peer) ?? -1)) this.lost(peer)
+    if (since <= (this.#current?.waiting.get(peer) ?? -1)) this.#stopWaitingFor(peer)
   }
 
   /** Stops waiting for a peer. */
   lost(peer: string): void {
+    this.#owed.lost(peer)
+    this.#stopWaitingFor(peer)
+  }
+
+  #stopWaitingFor(peer: string): void {
     const waiting = this.#current?.waiting
     if (waiting?.delete(peer) === true && waiting.size === 0) this.#end()
   }
 
   close(): void {
+    this.#owed.close()
     this.#cancel?.()
     this.#cancel = undefined
     this.#current?.finish()
@@ -100,8 +117,11 @@ export class Barrier {
     this.#startedMs = env.clock.monotonic()
     for (const peer of peers()) {
       const since = ask(peer)
-      if (since !== undefined) round.waiting.set(peer, since)
+      if (since === undefined) continue
+      round.waiting.set(peer, since)
+      round.debtors.set(peer, since)
     }
+    this.#owed.add(round.debtors)
     this.#cancel = env.timers.after(BARRIER_TIMEOUT_MS, () => this.#end())
     if (round.waiting.size === 0) this.#end()
   }
@@ -131,5 +151,5 @@ function createRound(): Round {
   const done = new Promise<void>((resolve) => {
     finish = resolve
   })
-  return { waiting: new Map(), done, finish }
+  return { waiting: new Map(), debtors: new Map(), done, finish }
 }

@@ -30,6 +30,8 @@ export const SPARED_PER_COPY = 2
  * is short because a client is waiting, and most nodes reply within a millisecond.
  */
 export const BARRIER_TIMEOUT_MS = 250
+/** How long they have if the caller would otherwise give a wrong answer, in milliseconds. */
+export const BARRIER_PATIENCE_MS = 5_000
 /**
  * The minimum time between two barrier rounds, in milliseconds, however many clients are waiting.
  */

@@ -245,9 +245,10 @@ export class Sync {
    * Returns a promise that resolves when this node and the linked nodes have each other's
    * announcements, or when the wait for their replies times out. Returns undefined if no node is
    * linked or sync is not running.
+   * @param isAwaited Selects the peers whose replies are awaited for seconds instead of a moment.
    */
-  barrier(): Promise<void> | undefined {
-    return this.#phase === 'running' ? this.#barrier.wait() : undefined
+  barrier(isAwaited?: (peer: string) => boolean): Promise<void> | undefined {
+    return this.#phase === 'running' ? this.#barrier.wait(isAwaited) : undefined
   }
 
   /**

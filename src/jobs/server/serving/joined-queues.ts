@@ -180,11 +180,18 @@ export class JoinedQueues {
   }
 
   /**
-   * Resolves when this node and its linked nodes know about each other's changes.
+   * Resolves when this node and its linked nodes know about each other's changes. A slow node
+   * of this cluster gets extra time, because a queue would otherwise seem not to exist.
    * @param sought A queue that is unknown here, and that a hub may know.
    */
   synced(sought?: string): Promise<void> | undefined {
-    const synced = this.fabric.synced()
+    const { fabric } = this
+    const isFound = (name: string) =>
+      this.#served()?.registry.get(name) !== undefined ||
+      this.federation.directory.announced(name).length > 0
+    const synced = fabric.synced(
+      (node) => fabric.siblings().includes(node) && (sought === undefined || !isFound(sought)),
+    )
     return sought === undefined || this.#found === undefined
       ? synced
       : Promise.all([synced, this.#found.find(sought)]).then(() => {})

@@ -277,7 +277,7 @@ export class RunningFabric {
         return links.isConnected(id) ? links.frameBytesMax(id) : settings.clientMessageBytesMax
       },
       routeTrust: () => fabric.routing.snapshot().trust,
-      synced: () => fabric.sync.barrier(),
+      synced: (isAwaited) => fabric.sync.barrier(isAwaited),
     }
   }
 

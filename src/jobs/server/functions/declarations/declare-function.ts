@@ -73,7 +73,7 @@ async function declare(
     const [other] = queueNodes(fabric, cluster)
     if (other !== undefined) {
       const answer = await askToDeclare(fabric, other, { queue_name: name, config: given }, call)
-      await fabric.synced()
+      await fabric.synced((id) => fabric.siblings().includes(id))
       return { ...answer, is_recorded: true }
     }
     if (cluster !== clusterId || !mayTurnOn(host, fabric, call)) throw new NoQueueNodeError(cluster)
