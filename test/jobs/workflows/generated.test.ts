@@ -51,6 +51,19 @@ describe('generated programs', () => {
     expect(await runCase(simulated, { seed: 1, features: [], faults: [], programs })).toEqual([])
   })
 
+  it('begin an aborted step again if a late cancellation makes it a part of the cleanup', async () => {
+    const ignored: Part = { kind: 'allSettled', name: 'ignored', parts: [step('last', 10)] }
+    const lost: Part = {
+      kind: 'race',
+      name: 'race',
+      parts: [{ kind: 'nothing', name: 'winner' }, step('loser', 10)],
+    }
+    const part: Part = { kind: 'sequence', name: 'all', parts: [ignored, lost] }
+    const program = { part, isCancelledLast: true, number: 0, startMs: 0, events: [] }
+    const programs = [{ ...program, isForced: false }]
+    expect(await runCase(simulated, { seed: 1, features: [], faults: [], programs })).toEqual([])
+  })
+
   const rivals: Record<string, Part> = {
     wait: { kind: 'wait', name: 'rival', signals: ['go'] },
     cleanup: {

@@ -65,8 +65,7 @@ export class Judge {
     const { records } = this.#evidence
     if (records.length > WRITES_MAX) throw new Violation('engine loops', `${records.at(-1)?.name}`)
     await model.idle()
-    const notedAt = records.findIndex(({ note }) => note === 'cancellation')
-    const cancelledAt = records[notedAt]?.before ?? notedAt
+    const { cancelledAt, notedAt } = cancellationIn(records)
     const afterTimeout = waitsAfterReopenedTimeouts(records)
     for (const [place, record] of records.entries()) {
       if (place === cancelledAt) {
@@ -144,6 +143,11 @@ export class Judge {
     const reset = records.filter((record) => this.#isReset(record)).map(({ name }) => name)
     const notes = records.flatMap(({ note }) => note ?? [])
     const repeats = new Map<string, number>()
+    const { cancelledAt, notedAt } = cancellationIn(records)
+    // The end of the function has aborted these steps, and the cleanup may need each once more.
+    const aborted = new Set(
+      records.slice(cancelledAt, notedAt).flatMap((one) => (one.is_cancelled ? one.name : [])),
+    )
     for (const [step, ids] of jobs)
       if (ids.size > 1) throw new Violation('job submitted twice', step)
     for (const [at, one] of attempts.entries()) {
@@ -161,7 +165,8 @@ export class Judge {
         const isBusy =
           !earlier.isWaiting && (earlier.endedMs ?? Number.POSITIVE_INFINITY) > startedMs
         if (earlier.worker === worker && isBusy) throw new Violation('step ran twice at once', step)
-        if (earlier.attempt === attempt && !mayHaveLost(earlier) && !mayHaveLost(one))
+        const isRepeat = earlier.attempt === attempt && !mayHaveLost(earlier) && !mayHaveLost(one)
+        if (isRepeat && !aborted.delete(step.toWellFormed()))
           throw new Violation('step ran again', `${step}, with the notes ${notes}`)
       }
     }
@@ -274,6 +279,12 @@ export class Judge {
       wanted.includes(name) && !this.#used.has(place) ? place : [],
     )
   }
+}
+
+/** Returns the places at which the function learns of its cancellation and of the note, or -1. */
+function cancellationIn(records: readonly StepRecord[]) {
+  const notedAt = records.findIndex(({ note }) => note === 'cancellation')
+  return { notedAt, cancelledAt: records[notedAt]?.before ?? notedAt }
 }
 
 /**
