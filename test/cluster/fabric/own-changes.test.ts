@@ -18,10 +18,8 @@ async function fabricOf(seed: number): Promise<TestFabric> {
 }
 
 function announcedAt(fabric: TestFabric, index: number): string[] {
-  return fabric
-    .node(index)
-    .queues.discover()
-    .map(({ queue_name }) => queue_name)
+  const announced = fabric.node(index).queues?.discover() ?? []
+  return announced.map(({ queue_name }) => queue_name)
 }
 
 describe.each([1, 2, 3])('a change made by a client, seed %i', (seed) => {
