@@ -39,7 +39,7 @@ const TEXTS = {
   'signal does not fit': (step: string, why: string) =>
     `the wait '${step}' has a stored signal that the contract refuses (${why}). The run keeps it: deploy a contract that accepts it, and retry the run. To go on without it, fork the run from this wait`,
   'signal is unheard': (step: string, signal: string, later: string | undefined) =>
-    `the wait '${step}' has taken the signal '${signal}', but seems to have lost a race, so ${later === undefined ? 'the next generation of the run' : `the wait '${later}'`} would miss that signal. The run keeps it. Begin '${step}' in a branch of run.race, or await its promise instead of waiting anew, and then retry the run`,
+    `the wait '${step}' has taken the signal '${signal}', but seems to have lost a race, so ${later === undefined ? 'the next generation of the run' : `the wait '${later}'`} would miss that signal. The run keeps it. Begin '${step}' in a branch of run.race, or await its promise instead of waiting again`,
   'retryDelayMs has thrown': (step: string, why: string) =>
     `retryDelayMs of step '${step}' has thrown (${why}): correct it`,
   'retryDelayMs is invalid': (step: string, given: string) =>

@@ -3,6 +3,7 @@
  * The function gets only stored outcomes and signals, no step acts, and nothing is written.
  */
 import { encodeJson } from '../../core/wire/browser.ts'
+import type { StepRecord } from '../wire/browser.ts'
 import { AwaitProbe } from './await-probe.ts'
 import { watchAwaits } from './await-watch.ts'
 import type { Ending, Member } from './branches.ts'
@@ -16,23 +17,30 @@ type Start = (execution: Execution) => Promise<void>
 
 /** A step that a dry run does not come to, such as an inner one, counts as independent. */
 export async function dependenceOf(
-  { rival, signal, step }: Question,
+  { isInner, rival, signal, step }: Question,
   original: Execution,
   start: Start,
 ): Promise<Dependence> {
   const [without, control] = [new DryRun(original, step), new DryRun(original)]
+  const goal = isInner ? undefined : step
   try {
     await start(without)
-    const behaviour = await without.behaviour()
+    const behaviour = await without.behaviour(goal)
     if (await without.hasLostNoRace()) return 'dependent'
     await start(control)
-    if (behaviour !== (await control.behaviour())) return 'dependent'
+    if (behaviour !== (await control.behaviour(goal))) return 'dependent'
     // The function may still be waiting for the step, together with the rival.
-    if (rival === undefined || !without.give(rival, signal)) return 'independent'
+    if (rival === undefined || !without.hasWithheld || !without.give(rival, signal))
+      return 'independent'
     if (behaviour !== (await without.behaviour())) return 'independent'
-    if (!without.hasOpenSteps) return 'dependent'
+    if (without.openSteps.length === 0) return 'dependent'
     // Another branch may cancel the rival at any time, and the function then goes on at once.
-    return without.isInRace(rival) ? 'independent' : 'unknown'
+    if (without.isInRace(rival)) return 'independent'
+    // The other open steps may outlast the rival, so both runs look beyond their end.
+    control.give(rival, signal)
+    await control.behaviour()
+    for (const dry of [without, control]) dry.endOpenSteps()
+    return (await without.behaviour()) === (await control.behaviour()) ? 'unknown' : 'dependent'
   } finally {
     without.close()
     control.close()
@@ -46,6 +54,8 @@ class DryRun extends Execution {
   #probe: AwaitProbe | undefined
   #wasAwaited = false
   readonly #begun: OpenStep[] = []
+  /** The steps that {@link endOpenSteps} has ended. */
+  readonly #assumed = new Set<OpenStep>()
 
   constructor(original: Execution, withheld?: string) {
     const deps = { ...original.deps, adviseOnce() {}, report() {} }
@@ -58,13 +68,21 @@ class DryRun extends Execution {
     return true
   }
 
-  get hasOpenSteps(): boolean {
-    return this.#begun.some(({ latest }) => (latest?.record.state ?? 'waiting') === 'waiting')
+  get hasWithheld(): boolean {
+    return this.#probe !== undefined
   }
 
-  /** Lets the function go as far as it can. Describes which steps it has begun, and how it ends. */
-  async behaviour(): Promise<string> {
-    const ending = await this.replayOutcomes()
+  get openSteps(): OpenStep[] {
+    return this.#begun.filter(({ latest }) => (latest?.record.state ?? 'waiting') === 'waiting')
+  }
+
+  /**
+   * Lets the function go as far as it can. Describes which steps it has begun, and how it ends.
+   * @param goal A step that the function is known to come to, even if it awaits I/O on the way.
+   */
+  async behaviour(goal?: string): Promise<string> {
+    const mustGoOn = () => goal !== undefined && !this.#begun.some(({ name }) => name === goal)
+    const ending = await this.replayOutcomes(mustGoOn)
     return JSON.stringify([this.#begun.map(({ name }) => name), ending && textOf(ending)])
   }
 
@@ -78,19 +96,31 @@ class DryRun extends Execution {
     return this.#begun.some(({ branch, name }) => name === step && branch.isInRace)
   }
 
-  /** Ends a wait with the withheld step's signal. Returns false unless it has come to both. */
+  /** Ends a wait with a signal. Returns false if the function has not come to that wait. */
   give(wait: string, signal: number): boolean {
     const step = this.#begun.find(({ name }) => name === wait)
-    if (step === undefined || this.#probe === undefined) return false
-    const { after, kind } = step
-    this.store.append({ name: wait, kind, after, state: 'completed', started_at: 0, signal })
-    this.review(step)
-    return true
+    if (step !== undefined) this.#complete(step, signal)
+    return step !== undefined
+  }
+
+  /** The function gets undefined for each of them. */
+  endOpenSteps(): void {
+    for (const step of this.openSteps) {
+      this.#assumed.add(step)
+      this.#complete(step)
+    }
+  }
+
+  override resultOf(step: OpenStep, record: StepRecord): unknown {
+    return this.#assumed.has(step) ? undefined : super.resultOf(step, record)
   }
 
   override begin(step: OpenStep): Promise<unknown> {
     this.#begun.push(step)
-    return step.name === this.#withheld ? this.#withhold(step) : super.begin(step)
+    if (step.name !== this.#withheld) return super.begin(step)
+    // This ends the wait for a function that has awaited I/O on its way here.
+    this.reconsider(step)
+    return this.#withhold(step)
   }
 
   override patched(change: string): boolean {
@@ -105,6 +135,12 @@ class DryRun extends Execution {
 
   protected override moveOf(): StepMove {
     return { to: 'pause', until: NEVER }
+  }
+
+  #complete(step: OpenStep, signal?: number): void {
+    const { after, kind, name } = step
+    this.store.append({ name, kind, after, state: 'completed', started_at: 0, signal })
+    this.review(step)
   }
 
   /** A branch that is cancelled before it has gone on needs the step, so its group stays open. */

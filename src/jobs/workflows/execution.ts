@@ -48,7 +48,7 @@ import { isCancellation, WorkflowDefinitionError } from './workflow-errors.ts'
  * next step can begin at once. With more, a write for each outcome would take too long.
  */
 const FEW_STEPS = 32
-/** A cancelled run ends after this time if its function awaits something that is not a step. */
+/** A cancelled or dry run ends after this time if its function awaits something other than steps. */
 const STUCK_MS = 30_000
 /** A worker that stops does not wait longer than this for a pause inside a step. */
 const INNER_PAUSE_SECONDS_MAX = 5
@@ -206,14 +206,21 @@ export class Execution implements StepHost {
     return this.#windDown()
   }
 
-  /** Gives the function the stored outcomes and nothing else. Returns its ending, if it has one. */
-  protected async replayOutcomes(): Promise<Ending | undefined> {
+  /**
+   * Gives the function the stored outcomes and nothing else. Returns its ending, if it has one.
+   * @param mustGoOn Whether an idle function is known to go on, so that it must be awaiting I/O.
+   */
+  protected async replayOutcomes(mustGoOn: () => boolean): Promise<Ending | undefined> {
+    this.#idling.begin()
     for (;;) {
       await this.#react()
       if (this.hasHalted) return undefined
       if (this.#settleGroup() || this.#cancelIfDue()) continue
-      if (this.#agenda.nextOutcome === undefined) break
-      await this.#release()
+      const leftMs = STUCK_MS - this.#idling.idleMs
+      if (this.#agenda.nextOutcome !== undefined) await this.#release()
+      else if (this.#state.is === 'running' && leftMs > 0 && mustGoOn())
+        await this.#idling.changed(leftMs)
+      else break
     }
     return this.#state.is === 'ending' ? this.#state.ending : undefined
   }

@@ -43,6 +43,8 @@ interface Doubt {
 /** Asks whether the function depends on the outcome of `step`, which has the signal at a place. */
 export interface Question {
   readonly step: string
+  /** Whether the work of another step has begun it, so that no replay comes to it. */
+  readonly isInner: boolean
   readonly signal: number
   /** The later wait that may be meant to get the signal. */
   readonly rival: string | undefined
@@ -179,7 +181,8 @@ export class UnheardSignals {
     const isLastChance = goesOn || rival === undefined || isDue
     if (!isLastChance && this.#unknownAt.get(name) === progress) return false
     const step = doubt.step.name
-    const dependence = await dependenceOf({ step, signal: place, rival: rival?.name })
+    const isInner = (doubt.step.inside ?? doubt.step.assumedInside) !== undefined
+    const dependence = await dependenceOf({ step, isInner, signal: place, rival: rival?.name })
     switch (dependence) {
       case 'dependent':
         this.#hear(step)

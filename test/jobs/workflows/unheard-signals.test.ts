@@ -188,6 +188,11 @@ describe.each(SETTINGS)('replayed: $isReplayed, traced: $isTraced', (setting) =>
     else expect(String(result)).toMatch(/^49$|has taken the signal/)
   })
 
+  it('the run fails if its function awaits I/O before the race', async () => {
+    const race: Define = (run) => pause(5).then(() => handWritten(run))
+    expect((await paid(invoice(race), setting)).result).toMatch(REFUSAL)
+  })
+
   it('the run fails before it continues as a new one', async () => {
     const define: Define = async (run, ...[isNext]: unknown[]) =>
       isNext ? late(run) : invoice(handWritten, async () => run.continueAsNew(true))(run)
@@ -256,6 +261,16 @@ describe.each(SETTINGS)('replayed: $isReplayed, traced: $isTraced', (setting) =>
           0,
           2,
         )
+      },
+    ]),
+    ...[
+      (run: RunContext) => run.sleep('other', 30_000),
+      (run: RunContext) => run.waitFor('other', { timeoutMs: 30_000 }),
+    ].map((longer, at): [string, Define] => [
+      `awaits a wait together with a later one, and with a ${at === 0 ? 'sleep' : 'wait'} that outlasts both`,
+      async (run) => {
+        const second = rest(run).then(() => late(run))
+        return (await Promise.all([handled(first(run)), second, longer(run)])).slice(0, 2)
       },
     ]),
     [
@@ -348,6 +363,11 @@ describe('a run that has failed for a signal that it did not hear', () => {
     expect(await outcome()).toBe(49)
   })
 
+  it('asks for a retry only once in its error', async () => {
+    const { result } = await paid(invoice(handWritten))
+    expect(String(result).match(/retry the run/g)).toHaveLength(1)
+  })
+
   it('passes it to a fork that replaces the run', async () => {
     const { fabric, node, outcome, run } = await paid(invoice(handWritten))
     await fabric.settle(node.workflows.fork('invoice', run.id, { from: 'in time', replace: true }))
@@ -372,6 +392,17 @@ it('lets a function ignore which branch has won, while the other one takes time 
     return [value, await late(run)]
   }
   expect((await paid(define, { times: [1_000, 4_000] })).result).toEqual([49, 50])
+})
+
+it('neither fails nor delays a function that awaits I/O around a step that waits', async () => {
+  const define: Define = async (run) => {
+    const startedMs = Number(await run.now('start'))
+    await pause(5)
+    const early = await run.step('ask', () => first(run))
+    await pause(5)
+    return [early, await late(run), Number(await run.now('end')) - startedMs < 5_000]
+  }
+  expect((await paid(define, { times: [1_000, 4_000] })).result).toEqual([49, 50, true])
 })
 
 it('checks each signal once, however often the run is replayed', async () => {
