@@ -10,9 +10,12 @@ export type PublicationOutcome = Promise<QueueRefusal | undefined>
 export interface PublicationKeeper {
   /**
    * Returns undefined unless the node has just started, and does not know yet what other nodes
-   * store. The promise resolves when it does, or after a few seconds.
+   * store. The promise resolves when it does, or after a few seconds. It resolves with false if the
+   * node stops first.
    */
-  learning(): Promise<void> | undefined
+  learning(): Promise<boolean> | undefined
+  /** Whether a topic is known to be routed to a queue on any node. */
+  isRouted(topic: string): boolean
   /**
    * Called before a publication is delivered. Returns undefined if no other node has to store it.
    * Otherwise its copies must ask for receipts.

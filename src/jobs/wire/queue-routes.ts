@@ -4,7 +4,8 @@
  *
  *     {"role":"fabric-queue-routes","payload":{"is_last":true,"queues":[
  *       {"cluster":"bonn","queue":"orders","patterns":["orders.#"],"as_of":1790000000.5,
- *        "holders":["ws://10.0.2.1:7400"],"shared_id":null,"is_stored":true,"served":[]}]}}
+ *        "holders":["ws://10.0.2.1:7400"],"shared_id":null,"is_stored":true,
+ *        "is_behind_hub":false,"served":[]}]}}
  */
 import { Type } from 'typebox'
 import { encodeJson } from '../../core/wire/codec/json.ts'
@@ -30,6 +31,8 @@ const queueRoutes = frameSchema(
         /** Set only for a queue in PostgreSQL. */
         shared_id: Type.Union([Type.String(), Type.Null()]),
         is_stored: Type.Boolean(),
+        /** Whether the sender is a leaf that knows the queue only from a hub. */
+        is_behind_hub: Type.Boolean(),
         /** The queues of this name that the sender can reach. */
         served: Type.Array(Type.Object({ nodes: strings, patterns: strings })),
       }),

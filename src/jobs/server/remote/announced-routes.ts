@@ -60,6 +60,8 @@ export class AnnouncedRoutes {
   readonly #routed = new Map<string, Routed>()
   /** The ends of routes are kept, so that an outdated report does not bring a route back. */
   readonly #ended = new Map<string, RouteReport>()
+  /** The ended routes that the catalog may still list, for a node that is unreachable. */
+  readonly #dormant = new Map<string, RouteReport>()
   readonly #trie = new TopicTrie<Route>()
   readonly #patterns = new WeakMap<QueueEntry, readonly string[]>()
   /** The keys that await a review, which is deferred so that it sees a whole announcement. */
@@ -124,6 +126,7 @@ export class AnnouncedRoutes {
       const report = { ...this.#reportOf([entry]), as_of: entry.advertised_at, served: [] }
       const isListed = this.#reachableEntries(report).length > 0
       if (isListed || !this.#knowsBetter(report)) this.#set(key, report)
+      else this.#dormant.set(key, report)
     }
     this.#reviewSoon(key)
   }
@@ -162,6 +165,12 @@ export class AnnouncedRoutes {
     return this.#routed.has(key) || this.#ended.has(key)
   }
 
+  /** Returns the end of a reported route, if this node knows of a later one than the report. */
+  endOf(report: RouteReport): RouteReport | undefined {
+    const end = this.#ended.get(keyOf(report.cluster, report.queue))
+    return report.patterns.length > 0 && this.#knowsBetter(report) ? end : undefined
+  }
+
   /** Drops the reports of all other hubs. */
   keepHubs(hubs: readonly string[]): void {
     for (const [key, { ofHubs }] of this.#routed)
@@ -170,6 +179,11 @@ export class AnnouncedRoutes {
   }
 
   reviewAll(): void {
+    // A node that becomes reachable again does not announce its queues anew.
+    for (const [key, { cluster, queue }] of [...this.#dormant]) {
+      this.#dormant.delete(key)
+      for (const entry of this.#deps.fabric.catalog.queues(queue, cluster)) this.note(entry)
+    }
     for (const key of this.#routed.keys()) this.#reviewSoon(key)
   }
 
@@ -265,6 +279,7 @@ export class AnnouncedRoutes {
       holders: routed.map(({ node_id }) => node_id),
       shared_id: sharedId,
       is_stored: sharedId !== null || routed.some(isStored),
+      is_behind_hub: false,
       served: Array.from(Map.groupBy(routed, queueOf).values(), (same) => ({
         nodes: same.map(({ node_id }) => node_id),
         patterns: patternsOf(same),
@@ -297,6 +312,8 @@ export class AnnouncedRoutes {
     if (report.patterns.length === 0) {
       this.#routed.delete(key)
       this.#ended.set(key, report)
+      const listed = this.#deps.fabric.catalog.queues(report.queue, report.cluster)
+      if (listed.some((entry) => this.#patternsOf(entry).length > 0)) this.#dormant.set(key, report)
       const [oldest = ''] = this.#ended.keys()
       if (this.#ended.size > ENDED_MAX) this.#ended.delete(oldest)
       return

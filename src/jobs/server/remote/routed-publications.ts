@@ -59,8 +59,12 @@ export class RoutedPublications implements PublicationKeeper {
     this.#deps = deps
   }
 
-  learning(): Promise<void> | undefined {
+  learning(): Promise<boolean> | undefined {
     return this.#deps.reports.learning()
+  }
+
+  isRouted(topic: string): boolean {
+    return this.#deps.reports.routes.queuesOf(topic).length > 0
   }
 
   expectReceipts(message: Message): PublicationOutcome | undefined {

@@ -102,7 +102,7 @@ export class JoinedQueues {
         this.#reports.routes.note(entry)
       },
     })
-    this.#reports = new RouteReports(env, clusterId, fabric)
+    this.#reports = new RouteReports({ env, clusterId, fabric, namespaces: host.visibility.policy })
     this.#publications = new RoutedPublications({
       env,
       fabric,

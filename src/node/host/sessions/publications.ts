@@ -25,6 +25,7 @@ import {
   type Message,
   MpregError,
   type PublishBatch,
+  queueRefusal,
   RawJson,
   tracedMessage,
 } from '../../../core/wire/index.ts'
@@ -69,6 +70,8 @@ export class Publications {
   readonly meters: TopicMeters | undefined
   readonly #deps: PublicationsDeps
   readonly #sizes: PublicationSizes
+  /** The awaited publications of a starting node for whose topics it knew no queue. */
+  readonly #early: Message[] = []
   /** Undefined until the node has joined the fabric. */
   #forwarding: Forwarding | undefined
 
@@ -255,8 +258,11 @@ export class Publications {
     const keeper = this.#deps.keeper()
     const learning = keeper?.learning()
     const receipts = learning === undefined ? keeper?.expectReceipts(message) : undefined
+    if (keeper !== undefined && learning !== undefined) this.#keepEarlyOrder(message, keeper)
     const deliveries = this.#deliver(message, origin, receipts !== undefined)
-    const later = learning?.then(() => {
+    const later = learning?.then((hasLearned) => {
+      this.#early.length = 0
+      if (!hasLearned) return queueRefusal('node_stopping')
       const found = keeper?.expectReceipts(message)
       // A node that has the first copy drops this one, but still sends its receipt.
       if (found !== undefined) this.#forwarding?.published(message, undefined, true)
@@ -264,6 +270,17 @@ export class Publications {
     })
     const stored = keeper?.confirm(message, receipts ?? later)
     return [deliveries, oversized?.then((refusal) => refusal ?? stored) ?? stored]
+  }
+
+  /**
+   * A publication that preceded the news of its queue may have missed that queue. It is forwarded
+   * again before the first one that would overtake it, and nodes that have it drop the copy.
+   */
+  #keepEarlyOrder(message: Message, keeper: PublicationKeeper): void {
+    if (!keeper.isRouted(message.topic)) this.#early.push(message)
+    else
+      for (const early of this.#early.splice(0))
+        if (keeper.isRouted(early.topic)) this.#forwarding?.published(early)
   }
 
   /**
