@@ -24,7 +24,9 @@ export const { awaitWorkflow } = {
   },
 }
 
-/** The second name is that of a method of `CodeStep`. A branch has the frames of a race after it. */
+/**
+ * The second name is that of a method of `CodeStep`. A branch has the frames of a race after it.
+ */
 const OWNER = /(?:awaitWorkflow|awaitStepAttempt)(?!.*awaitRaceMember)/s
 
 export class AwaitProbe {

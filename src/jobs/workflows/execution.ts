@@ -48,7 +48,9 @@ import { isCancellation, WorkflowDefinitionError } from './workflow-errors.ts'
  * next step can begin at once. With more, a write for each outcome would take too long.
  */
 const FEW_STEPS = 32
-/** A cancelled or dry run ends after this time if its function awaits something other than steps. */
+/**
+ * A cancelled or dry run ends after this time if its function awaits something other than steps.
+ */
 const STUCK_MS = 30_000
 /** A worker that stops does not wait longer than this for a pause inside a step. */
 const INNER_PAUSE_SECONDS_MAX = 5

@@ -4,7 +4,8 @@
  *
  * Of several waits for one signal, the oldest gets it. A wait that has lost a race is still open,
  * but takes no signal unless the function awaits it again. If it only seems to have been left, it
- * gives way to any newer wait. unheard-signals.ts deals with a loser that takes a signal all the same.
+ * gives way to any newer wait. unheard-signals.ts deals with a loser that takes a signal all the
+ * same.
  */
 
 import { copyValue, SchemaError, workflowQueue } from '../../core/wire/browser.ts'

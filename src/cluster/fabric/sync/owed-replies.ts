@@ -3,7 +3,8 @@
  * not mistake a slow peer for one that has nothing to announce.
  *
  * A reply does not name its request. But a peer replies in order, so each reply belongs to the
- * oldest round that lacks one. A late reply to an earlier round thus proves nothing for a later one.
+ * oldest round that lacks one. A late reply to an earlier round thus proves nothing for a later
+ * one.
  */
 import type { Cancel, Env } from '../../../core/base/index.ts'
 import { BARRIER_PATIENCE_MS, BARRIER_TIMEOUT_MS } from './constants.ts'
