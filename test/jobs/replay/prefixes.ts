@@ -6,6 +6,7 @@ import { generateCase } from '../workflows/generated/cases.ts'
 import { CASE_SIZE } from '../workflows/generated/explore.ts'
 import { FEATURES, featuresOf } from '../workflows/generated/features.ts'
 import { Observations } from '../workflows/generated/observations.ts'
+import { isRefusedLoser } from '../workflows/generated/places.ts'
 import { compile, type Input, printProgram } from '../workflows/generated/source.ts'
 import { runCase } from '../workflows/generated/trial.ts'
 import { observed, WORKFLOW } from '../workflows/generated/workers.ts'
@@ -26,7 +27,11 @@ export async function replayPrefixes(seed: number): Promise<{ runs: number; pref
       const { differences, ending, warnings } = report
       const { part } = JSON.parse(String(run.input)) as Input
       const place = `seed ${seed}, ${run.id} after ${prefix.records.length} records: ${printProgram(part)}`
-      ok(differences.length + warnings.length === 0, `${JSON.stringify(report)}\n${place}`)
+      const remarks = [...differences, ...warnings]
+      ok(
+        remarks.every(({ message }) => isRefusedLoser(part, message)),
+        `${JSON.stringify(report)}\n${place}`,
+      )
       ok(stepsRun === 0, `a step has run in ${place}`)
       // A run that has completed on the first release may lack a last step behind `patched`.
       const hasAllSteps = report.steps.every(({ state }) => state !== 'new')

@@ -3,9 +3,11 @@
  * generated.long.test.ts runs many more, also on real storages.
  */
 import { describe, expect, it } from 'vitest'
+import { problemText } from '../../../src/jobs/client/problem-texts.ts'
 import { sampled } from '../../support/sampled.ts'
 import { generateCase, printCase, smallerCases } from './generated/cases.ts'
 import { CASE_SIZE, checkSeed } from './generated/explore.ts'
+import { isRefusedLoser } from './generated/places.ts'
 import type { Part } from './generated/programs.ts'
 import { runCase } from './generated/trial.ts'
 import { simulated } from './generated/worlds.ts'
@@ -62,6 +64,19 @@ describe('generated programs', () => {
     const program = { part, isCancelledLast: true, number: 0, startMs: 0, events: [] }
     const programs = [{ ...program, isForced: false }]
     expect(await runCase(simulated, { seed: 1, features: [], faults: [], programs })).toEqual([])
+  })
+
+  it('may fail for a signal that the loser of a race has taken, but not for any other', async () => {
+    const wait = (name: string): Part => ({ kind: 'wait', name, signals: ['go'] })
+    const race: Part = { kind: 'race', name: 'race', parts: [wait('early'), step('winner', 10)] }
+    const parts = [race, step('between', 500), wait('late')]
+    const part: Part = { kind: 'sequence', name: 'all', parts }
+    const events = [{ atMs: 200, signal: 'go' }]
+    const programs = [{ part, events, number: 0, startMs: 0, isForced: false }]
+    expect(await runCase(simulated, { seed: 1, features: [], faults: [], programs })).toEqual([])
+    const refuses = (name: string) =>
+      isRefusedLoser(part, problemText('signal is unheard', name, 'go', 'x'))
+    expect(['early', 'late'].map(refuses)).toEqual([true, false])
   })
 
   const rivals: Record<string, Part> = {

@@ -12,7 +12,7 @@ import { FaultyClient } from './faulty-client.ts'
 import { Fleet } from './fleet.ts'
 import { Judge } from './judge.ts'
 import { type Attempt, noteFirst, Observations } from './observations.ts'
-import { descendantsIn, placeOf } from './places.ts'
+import { descendantsIn, isRefusedLoser, placeOf } from './places.ts'
 import { type Child, EVENT, REQUEST, type Work } from './programs.ts'
 import {
   checkAnswers,
@@ -71,6 +71,9 @@ function needsOldPath(records: readonly StepRecord[]): boolean {
   return wasLost && notes.includes('unpatched') && notes.at(-1) === 'unfit'
 }
 
+/** The worker was right to fail a run, which the interpreter therefore cannot follow to its end. */
+class Refusal extends Error {}
+
 class Trial {
   readonly violations: Violation[] = []
   readonly #world: World
@@ -100,6 +103,7 @@ class Trial {
     }
     const runs = programs.map((program) =>
       this.#play(program).catch((error: unknown) => {
+        if (error instanceof Refusal) return
         const violation = error instanceof Violation ? error : new Violation('refused', `${error}`)
         this.violations.push(violation.of(`run-${program.number}`))
       }),
@@ -277,6 +281,9 @@ class Trial {
         throw new Violation('generation came back', `${generation} follows ${latest}`)
       latest = generation
       if (this.#world.failDisk && generation === 0) checkSignals(accepted, history.signals)
+      // The parent of such a run sees an outcome that its program does not predict.
+      const errors = [status.error, ...records.map(({ error }) => error?.message)]
+      if (errors.some((error) => error && isRefusedLoser(program.part, error))) throw new Refusal()
       const { isRemoved } = this.#fleet
       const judge = new Judge({ ...program, ...history, status, seen, isRemoved, mayHaveLost })
       judge.checkAttempts()
