@@ -33,15 +33,16 @@ export class AwaitProbe {
   /** The promise for the function. It settles like `outcome` after {@link end}. */
   readonly promise: Promise<unknown>
   #asked = Promise.withResolvers<void>()
-  #answer: ((state: AwaitState) => void) | undefined
+  #answer: ((stack: string) => void) | undefined
 
   constructor(outcome: Promise<unknown>) {
     this.promise = this.#follow(outcome)
   }
 
-  state(): Promise<AwaitState> {
+  /** @param reach With `branch`, the races around the promise's own branch do not count. */
+  state(reach: 'run' | 'branch' = 'run'): Promise<AwaitState> {
     return new Promise((answer) => {
-      this.#answer = answer
+      this.#answer = (stack) => answer(stateIn(reach === 'run' ? stack : withinBranch(stack)))
       this.#asked.resolve()
     })
   }
@@ -56,14 +57,17 @@ export class AwaitProbe {
       await this.#asked.promise
       if (this.#answer === undefined) return outcome
       this.#asked = Promise.withResolvers()
-      this.#answer(withStackDepth(FRAMES_MAX, stateOfCaller))
+      withStackDepth(FRAMES_MAX, () => this.#answer?.(String(new Error('probe').stack)))
       this.#answer = undefined
     }
   }
 }
 
-function stateOfCaller(): AwaitState {
-  const stack = String(new Error('probe').stack)
+function withinBranch(stack: string): string {
+  return stack.replace(/(?<=awaitWorkflow).*/s, '')
+}
+
+function stateIn(stack: string): AwaitState {
   const race = raceStateIn(stack)
   if (race !== 'lost' && OWNER.test(stack)) return 'awaited'
   if (race !== 'lost') return race === 'open' ? 'raced' : 'unknown'

@@ -106,7 +106,8 @@ export class WaitStep extends OpenStep {
   async probe(): Promise<void> {
     const { waits } = this.#init
     const probe = this.#probe
-    const state = (await probe?.state()) ?? 'awaited'
+    // The run cannot end before a cleanup has, whichever race its branch has lost.
+    const state = (await probe?.state(this.branch.isCleaningUp ? 'branch' : 'run')) ?? 'awaited'
     this.#awaitState = state
     this.#wasAwaited ||= this.#isAwaited
     if (probe !== undefined && (state === 'lost' || (state !== 'awaited' && this.#isOrphan))) {

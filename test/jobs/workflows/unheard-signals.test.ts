@@ -422,3 +422,15 @@ it('checks each signal once, however often the run is replayed', async () => {
   expect(result).toBe('done')
   expect(calls).toBeLessThanOrEqual(5 * times.length)
 })
+
+it.each<[string, Define]>([
+  ['a wait', (run) => run.waitFor('paid', { step: 'cleanup' })],
+  ['a race', (run) => run.race({ paid: (run) => run.waitFor('paid', { step: 'cleanup' }) })],
+])('gives a signal to %s in a cleanup, although a race around it is lost', async (_, cleanUp) => {
+  const branch: Define = (run) => rest(run).finally(() => cleanUp(run))
+  const { result } = await paid(async (run) => {
+    await Promise.race([run.race({ branch }), due(run)])
+    return 'done'
+  })
+  expect(result).toBe('done')
+})
