@@ -319,7 +319,7 @@ describe('the packed package', () => {
     for (const pattern of ['{client,lite,parts/*}.js', 'parts/*.cjs']) {
       const files = globSync(pattern, { cwd: dist })
       const code = files.map((file) => readFileSync(path.join(dist, file), 'utf8')).join()
-      expect(code.includes('The worker cannot be sure that a wait has lost'), pattern).toBe(true)
+      expect(code.includes('has lost a race, so it leaves its signal'), pattern).toBe(true)
     }
   })
 
