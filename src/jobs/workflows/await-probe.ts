@@ -42,7 +42,8 @@ export class AwaitProbe {
   /** @param reach With `branch`, the races around the promise's own branch do not count. */
   state(reach: 'run' | 'branch' = 'run'): Promise<AwaitState> {
     return new Promise((answer) => {
-      this.#answer = (stack) => answer(stateIn(reach === 'run' ? stack : withinBranch(stack)))
+      const read = (stack: string) => answer(stateIn(reach === 'run' ? stack : withinBranch(stack)))
+      this.#answer = read
       this.#asked.resolve()
     })
   }
