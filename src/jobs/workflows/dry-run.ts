@@ -15,13 +15,17 @@ import type { Dependence, Question } from './unheard-signals.ts'
 /** Calls the function in an execution. */
 type Start = (execution: Execution) => Promise<void>
 
+/** A dry run looks this many steps ahead, because a loop may never end. */
+const ROUNDS_MAX = 50
+
 /** A step that a dry run does not come to, such as an inner one, counts as independent. */
 export async function dependenceOf(
-  { isInner, rival, signal, step }: Question,
+  { isInner, isRivalInner, rival, signal: place, step }: Question,
   original: Execution,
   start: Start,
 ): Promise<Dependence> {
   const [without, control] = [new DryRun(original, step), new DryRun(original)]
+  const signal = isRivalInner ? undefined : place
   const goal = isInner ? undefined : step
   try {
     await start(without)
@@ -32,19 +36,27 @@ export async function dependenceOf(
     // The function may still be waiting for the step, together with the rival.
     if (rival === undefined || !without.hasWithheld || !without.give(rival, signal))
       return 'independent'
-    if (behaviour !== (await without.behaviour())) return 'independent'
-    if (without.openSteps.length === 0) return 'dependent'
+    const hasGoneOn = behaviour !== (await without.behaviour())
+    if (!hasGoneOn && without.openSteps.length === 0) return 'dependent'
     // Another branch may cancel the rival at any time, and the function then goes on at once.
-    if (without.isInRace(rival)) return 'independent'
-    // The other open steps may outlast the rival, so both runs look beyond their end.
+    if (!hasGoneOn && without.isInRace(rival)) return 'independent'
     control.give(rival, signal)
-    await control.behaviour()
-    for (const dry of [without, control]) dry.endOpenSteps()
-    return (await without.behaviour()) === (await control.behaviour()) ? 'unknown' : 'dependent'
+    if (await differLater(without, control)) return 'dependent'
+    return hasGoneOn ? 'independent' : 'unknown'
   } finally {
     without.close()
     control.close()
   }
+}
+
+/** The function may come back to the withheld step only after the steps that follow the rival. */
+async function differLater(one: DryRun, other: DryRun): Promise<boolean> {
+  for (let round = 0; round < ROUNDS_MAX; round++) {
+    if ((await one.behaviour()) !== (await other.behaviour())) return true
+    if (one.openSteps.length === 0) break
+    for (const dry of [one, other]) dry.endOpenSteps()
+  }
+  return false
 }
 
 class DryRun extends Execution {
@@ -54,7 +66,7 @@ class DryRun extends Execution {
   #probe: AwaitProbe | undefined
   #wasAwaited = false
   readonly #begun: OpenStep[] = []
-  /** The steps that {@link endOpenSteps} has ended. */
+  /** The steps that have been ended without a signal. */
   readonly #assumed = new Set<OpenStep>()
 
   constructor(original: Execution, withheld?: string) {
@@ -96,8 +108,11 @@ class DryRun extends Execution {
     return this.#begun.some(({ branch, name }) => name === step && branch.isInRace)
   }
 
-  /** Ends a wait with a signal. Returns false if the function has not come to that wait. */
-  give(wait: string, signal: number): boolean {
+  /**
+   * Ends a wait with a signal, or the step around a wait without one. Returns false if the function
+   * has not come to that step.
+   */
+  give(wait: string, signal: number | undefined): boolean {
     const step = this.#begun.find(({ name }) => name === wait)
     if (step !== undefined) this.#complete(step, signal)
     return step !== undefined
@@ -105,10 +120,7 @@ class DryRun extends Execution {
 
   /** The function gets undefined for each of them. */
   endOpenSteps(): void {
-    for (const step of this.openSteps) {
-      this.#assumed.add(step)
-      this.#complete(step)
-    }
+    for (const step of this.openSteps) this.#complete(step)
   }
 
   override resultOf(step: OpenStep, record: StepRecord): unknown {
@@ -139,6 +151,7 @@ class DryRun extends Execution {
 
   #complete(step: OpenStep, signal?: number): void {
     const { after, kind, name } = step
+    if (signal === undefined) this.#assumed.add(step)
     this.store.append({ name, kind, after, state: 'completed', started_at: 0, signal })
     this.review(step)
   }

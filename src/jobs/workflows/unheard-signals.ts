@@ -46,8 +46,9 @@ export interface Question {
   /** Whether the work of another step has begun it, so that no replay comes to it. */
   readonly isInner: boolean
   readonly signal: number
-  /** The later wait that may be meant to get the signal. */
+  /** The later wait that may be meant to get the signal, or else the step around it. */
   readonly rival: string | undefined
+  readonly isRivalInner: boolean
 }
 
 /** It is `unknown` while other open steps may be all that the function is waiting for. */
@@ -182,7 +183,13 @@ export class UnheardSignals {
     if (!isLastChance && this.#unknownAt.get(name) === progress) return false
     const step = doubt.step.name
     const isInner = (doubt.step.inside ?? doubt.step.assumedInside) !== undefined
-    const dependence = await dependenceOf({ step, isInner, signal: place, rival: rival?.name })
+    const dependence = await dependenceOf({
+      step,
+      isInner,
+      signal: place,
+      rival: rival && outermostOf(rival).name,
+      isRivalInner: rival?.outer !== undefined,
+    })
     switch (dependence) {
       case 'dependent':
         this.#hear(step)
@@ -203,9 +210,7 @@ export class UnheardSignals {
       const { awaitedAt = Number.POSITIVE_INFINITY } = this.#uses.get(step.name) ?? {}
       return (this.#uses.get(rival.name)?.begunAt ?? 0) > awaitedAt ? rival : undefined
     }
-    let outermost: OpenStep = rival
-    while (outermost.outer !== undefined) outermost = outermost.outer.step
-    return outermost.after > step.after ? rival : undefined
+    return outermostOf(rival).after > step.after ? rival : undefined
   }
 
   #returnSignal({ signal, wait }: Doubt): void {
@@ -252,6 +257,10 @@ export class UnheardSignals {
     })
     return ++this.#turn
   }
+}
+
+function outermostOf(step: OpenStep): OpenStep {
+  return step.outer === undefined ? step : outermostOf(step.outer.step)
 }
 
 function outerOf({ assumed_inside, inside }: StepRecord): string | undefined {

@@ -274,6 +274,18 @@ describe.each(SETTINGS)('replayed: $isReplayed, traced: $isTraced', (setting) =>
       },
     ]),
     [
+      'awaits a wait together with a later step that waits',
+      (run) =>
+        Promise.all([handled(first(run)), rest(run).then(() => run.step('ask', () => late(run)))]),
+    ],
+    [
+      'awaits a wait together with a later one that further steps follow',
+      (run) => {
+        const tidy = () => run.sleep('one', 100).then(() => run.sleep('two', 100))
+        return Promise.all([handled(first(run)), rest(run).then(() => late(run).finally(tidy))])
+      },
+    ],
+    [
       'has a listener that begins again',
       async (run) => {
         const seen: unknown[] = []

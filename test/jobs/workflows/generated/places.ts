@@ -35,20 +35,24 @@ export function descendantsIn(part: Part): Child[] {
   return part.kind === 'child' ? [part, ...below] : below
 }
 
-/**
- * Whether an error says that a wait has taken a signal after it lost a race, and the program can
- * really leave that wait behind. The observer of the tests gives each wait a second handler, so the
- * worker cannot see such a loser, and must fail its run.
- */
+/** Whether an error says that a wait has taken a signal after it lost a race, and that can be. */
 export function isRefusedLoser(program: Part, error: string): boolean {
-  const [, named] = /the wait '(.*?)(?:-\d+)*' has taken the signal/s.exec(error) ?? []
+  const [, named] = /the wait '(.*?)' has taken the signal/s.exec(error) ?? []
+  return named !== undefined && mayLose(program, named)
+}
+
+/**
+ * Whether the program can leave this wait behind. The observer of the tests gives each wait a
+ * second handler, so the worker cannot see such a loser, and must fail its run.
+ */
+export function mayLose(program: Part, wait: string): boolean {
   // An error shows odd characters in other ways than the program does.
   const plain = (name: string) => name.replace(/[^a-z\d]/gi, '')
   function has(part: Part, mayBeLeft: boolean): boolean {
-    if (mayBeLeft && plain(part.name) === plain(named ?? '')) return true
+    if (mayBeLeft && plain(part.name) === plain(wait.replace(/(-\d+)+$/, ''))) return true
     const isGroup = part.kind === 'race' || part.kind === 'all'
     const within = part.kind !== 'child' && (mayBeLeft || isGroup)
     return 'parts' in part && part.parts.some((one) => has(one, within))
   }
-  return named !== undefined && has(program, false)
+  return has(program, false)
 }

@@ -12,7 +12,7 @@ import { FaultyClient } from './faulty-client.ts'
 import { Fleet } from './fleet.ts'
 import { Judge } from './judge.ts'
 import { type Attempt, noteFirst, Observations } from './observations.ts'
-import { descendantsIn, isRefusedLoser, placeOf } from './places.ts'
+import { descendantsIn, isRefusedLoser, mayLose, placeOf } from './places.ts'
 import { type Child, EVENT, REQUEST, type Work } from './programs.ts'
 import {
   checkAnswers,
@@ -284,6 +284,9 @@ class Trial {
       // The parent of such a run sees an outcome that its program does not predict.
       const errors = [status.error, ...records.map(({ error }) => error?.message)]
       if (errors.some((error) => error && isRefusedLoser(program.part, error))) throw new Refusal()
+      // The wait returns its signal before the run is seen to have failed.
+      const returning = records.filter((one) => one.returned_signal !== undefined)
+      if (returning.some(({ name }) => mayLose(program.part, name))) throw new Refusal()
       const { isRemoved } = this.#fleet
       const judge = new Judge({ ...program, ...history, status, seen, isRemoved, mayHaveLost })
       judge.checkAttempts()
