@@ -125,6 +125,8 @@ export interface StepRecord {
   readonly signal?: number | undefined
   /** Set if a wait has taken its signal without being awaited for certain. */
   readonly may_have_lost?: true | undefined
+  /** Set beside that if it had lost a race for certain, and has taken the signal as a listener. */
+  readonly has_lost?: true | undefined
   /** Earlier steps whose outcome, and thereby whose signal, the function is known to have heard. */
   readonly heard?: readonly string[] | undefined
   /** Set if a wait is open again, and the signal at this place is unused again. */

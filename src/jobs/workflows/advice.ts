@@ -33,7 +33,7 @@ const TEXTS = {
   'late branch': ({ run }) =>
     `a branch of run ${run} has asked for a step after its race or shield had ended, so that step does not run. A branch should await only the steps that it has begun itself`,
   'left signal': ({ run, step }) =>
-    `the wait '${step}' of run ${run} has lost a race, so it leaves its signal to a later wait, and the run goes on without it. If it must keep listening, give its promise a handler of its own, such as catch. If not, begin it through the argument of a branch of run.race`,
+    `the wait '${step}' of run ${run} has lost a race, so it leaves its signal to a later wait, and the code that follows it does not run. If it must keep listening, give its promise a handler of its own, such as catch. If not, begin it through the argument of a branch of run.race`,
   'limit is unavailable': ({ reason }) => `${reason}`,
   'matched field is missing': ({ event, field, reason, run }) =>
     `no event reaches run ${run} by match: '${field}', because its starting event '${event}' had no number or non-empty string in that field${reason || '. Send the field with both events'}`,

@@ -1,22 +1,29 @@
 /**
- * Calls a workflow's function once more, to learn whether it depends on the outcome of one step.
+ * Calls a workflow's function once more, to learn what the outcome of one step means to it.
  * The function gets only stored outcomes and signals, no step acts, and nothing is written.
  */
 import { encodeJson } from '../../core/wire/browser.ts'
 import type { StepRecord } from '../wire/browser.ts'
-import { AwaitProbe } from './await-probe.ts'
+import { AwaitProbe, type AwaitState } from './await-probe.ts'
 import { watchAwaits } from './await-watch.ts'
 import type { Ending, Member } from './branches.ts'
 import { Execution } from './execution.ts'
 import { NextGeneration } from './next-generation.ts'
 import { NEVER, type OpenStep, type StepMove } from './open-step.ts'
 import type { Dependence, Question } from './unheard-signals.ts'
+import { WaitStep } from './wait-step.ts'
 
 /** Calls the function in an execution. */
-type Start = (execution: Execution) => Promise<void>
+export type Start = (execution: Execution) => Promise<void>
 
 /** A dry run looks this many steps ahead, because a loop may never end. */
-const ROUNDS_MAX = 50
+export const ROUNDS_MAX = 50
+
+interface DryInit {
+  /** The name of the step that never gets its outcome. */
+  readonly withheld?: string
+  readonly standIn?: (earlier: unknown) => unknown
+}
 
 /** A step that a dry run does not come to, such as an inner one, counts as independent. */
 export async function dependenceOf(
@@ -24,7 +31,7 @@ export async function dependenceOf(
   original: Execution,
   start: Start,
 ): Promise<Dependence> {
-  const [without, control] = [new DryRun(original, step), new DryRun(original)]
+  const [without, control] = [new DryRun(original, { withheld: step }), new DryRun(original)]
   const signal = isRivalInner ? undefined : place
   const goal = isInner ? undefined : step
   try {
@@ -33,6 +40,7 @@ export async function dependenceOf(
     if (await without.hasLostNoRace()) return 'dependent'
     await start(control)
     if (behaviour !== (await control.behaviour(goal))) return 'dependent'
+    if (without.orderBeside(step) !== control.orderBeside(step)) return 'dependent'
     // The function may still be waiting for the step, together with the rival.
     if (rival === undefined || !without.hasWithheld || !without.give(rival, signal))
       return 'independent'
@@ -59,21 +67,28 @@ async function differLater(one: DryRun, other: DryRun): Promise<boolean> {
   return false
 }
 
-class DryRun extends Execution {
+export class DryRun extends Execution {
   readonly #original: Execution
-  /** The name of the step that never gets its outcome. */
   readonly #withheld: string | undefined
+  readonly #standIn: DryInit['standIn']
   #probe: AwaitProbe | undefined
   #wasAwaited = false
   readonly #begun: OpenStep[] = []
+  /** Has the name of a step once for its beginning, and once for its result. */
+  readonly #events: string[] = []
+  /** While it is set, each step that begins gets a probe. */
+  #followers: Map<string, AwaitProbe> | undefined
+  /** The latest stored result for each name of a step without its digits. */
+  readonly #earlier = new Map<string, unknown>()
   /** The steps that have been ended without a signal. */
   readonly #assumed = new Set<OpenStep>()
 
-  constructor(original: Execution, withheld?: string) {
+  constructor(original: Execution, { standIn, withheld }: DryInit = {}) {
     const deps = { ...original.deps, adviseOnce() {}, report() {} }
     super(deps, original.store.detachedCopy(), { is: 'first' })
     this.#original = original
     this.#withheld = withheld
+    this.#standIn = standIn
   }
 
   override get isReplaying(): boolean {
@@ -93,7 +108,7 @@ class DryRun extends Execution {
    * @param goal A step that the function is known to come to, even if it awaits I/O on the way.
    */
   async behaviour(goal?: string): Promise<string> {
-    const mustGoOn = () => goal !== undefined && !this.#begun.some(({ name }) => name === goal)
+    const mustGoOn = () => goal !== undefined && !this.find(goal)
     const ending = await this.replayOutcomes(mustGoOn)
     return JSON.stringify([this.#begun.map(({ name }) => name), ending && textOf(ending)])
   }
@@ -104,16 +119,58 @@ class DryRun extends Execution {
     return probe !== undefined && (!this.#wasAwaited || (await probe.state()) === 'awaited')
   }
 
+  /**
+   * Lists the beginnings and the outcomes of the other steps in their order. A step that wins a
+   * race changes that order, even if the same steps follow.
+   */
+  orderBeside(step: string): string {
+    return JSON.stringify(this.#events.filter((name) => name !== step))
+  }
+
+  /** Lets the function go on, and returns who awaits each step that it begins meanwhile. */
+  async follow(): Promise<Map<string, AwaitState>> {
+    const followers = new Map<string, AwaitProbe>()
+    this.#followers = followers
+    await this.replayOutcomes(() => false)
+    this.#followers = undefined
+    const states = new Map<string, AwaitState>()
+    for (const [name, probe] of followers) states.set(name, await probe.state())
+    for (const probe of followers.values()) probe.end()
+    return states
+  }
+
+  /**
+   * Whether the latest outcome begins or cancels steps, although the function itself does not go
+   * on.
+   */
+  async revivesLoser(): Promise<boolean> {
+    const uncancelled = this.#begun.filter(({ cancellation }) => cancellation === undefined)
+    const states = [...(await this.follow()).values()]
+    if (this.root.hasEnded || states.includes('awaited')) return false
+    return states.length > 0 || uncancelled.some(({ cancellation }) => cancellation)
+  }
+
+  /** Returns the open steps without the lost waits. */
+  async stepsThatMayEnd(): Promise<OpenStep[]> {
+    const { openSteps } = this
+    for (const step of openSteps) if (step instanceof WaitStep && !step.isLost) await step.probe()
+    return openSteps.filter((step) => !(step instanceof WaitStep && step.isLost))
+  }
+
+  find(step: string): OpenStep | undefined {
+    return this.#begun.find(({ name }) => name === step)
+  }
+
   isInRace(step: string): boolean {
     return this.#begun.some(({ branch, name }) => name === step && branch.isInRace)
   }
 
   /**
-   * Ends a wait with a signal, or the step around a wait without one. Returns false if the function
+   * Ends a wait with a signal, or any step without one. Returns false if the function
    * has not come to that step.
    */
   give(wait: string, signal: number | undefined): boolean {
-    const step = this.#begun.find(({ name }) => name === wait)
+    const step = this.find(wait)
     if (step !== undefined) this.#complete(step, signal)
     return step !== undefined
   }
@@ -124,11 +181,23 @@ class DryRun extends Execution {
   }
 
   override resultOf(step: OpenStep, record: StepRecord): unknown {
-    return this.#assumed.has(step) ? undefined : super.resultOf(step, record)
+    this.#events.push(step.name)
+    const stem = step.name.replace(/\d+/g, '')
+    if (this.#assumed.has(step))
+      return step.kind === 'sleep' ? undefined : this.#standIn?.(this.#earlier.get(stem))
+    const result = super.resultOf(step, record)
+    this.#earlier.set(stem, result)
+    return result
   }
 
   override begin(step: OpenStep): Promise<unknown> {
     this.#begun.push(step)
+    this.#events.push(step.name)
+    if (this.#followers !== undefined) {
+      const probe = new AwaitProbe(super.begin(step))
+      this.#followers.set(step.name, probe)
+      return probe.promise
+    }
     if (step.name !== this.#withheld) return super.begin(step)
     // This ends the wait for a function that has awaited I/O on its way here.
     this.reconsider(step)

@@ -67,8 +67,9 @@ export class Execution implements StepHost {
   readonly waits = new OpenWaits<WaitStep>()
   readonly lastWaits: LastWaits
   readonly unheard: UnheardSignals
-  /** The driver sets it, because it takes another call of the function. */
+  /** The driver sets these two, because each takes another call of the function. */
   dependenceOf: Situation['dependenceOf'] = async () => 'independent'
+  listeningOf: StepHost['listeningOf'] = async () => 'revives'
   /** The place of the last outcome that the function has received before it ended. */
   lastOutcome: number | undefined
   readonly #agenda = new Agenda()
@@ -236,6 +237,14 @@ export class Execution implements StepHost {
     return step.resultOf(record)
   }
 
+  /** It is set if the function has returned, and has not been cancelled. */
+  get ending(): Situation['ending'] {
+    const state = this.#state
+    const hasReturned = state.is === 'ending' && state.cancelReason === undefined
+    if (!hasReturned || !('result' in state.ending)) return undefined
+    return state.ending.result instanceof NextGeneration ? 'continues' : 'completes'
+  }
+
   get #live(): LiveState | undefined {
     const state = this.#state
     return state.is === 'running' || state.is === 'ending' ? state : undefined
@@ -394,11 +403,8 @@ export class Execution implements StepHost {
     const state = this.#state
     const { history } = this.store
     const [{ begun }, { signalCount }] = [agenda, history]
-    const hasReturned = state.is === 'ending' && state.cancelReason === undefined
-    const ending = hasReturned && 'result' in state.ending ? state.ending : undefined
-    const end = ending?.result instanceof NextGeneration ? 'continues' : ending && 'completes'
     const problem = await this.unheard.problem({
-      ending: end,
+      ending: this.ending,
       due: agenda.nextDue,
       progress: 2 * begun - agenda.size,
       dependenceOf: this.dependenceOf,

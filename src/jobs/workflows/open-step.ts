@@ -8,7 +8,7 @@ import type { EventChain, RunWait, StepKind, StepRecord } from '../wire/browser.
 import type { AdviceFacts, AdviceTopic } from './advice.ts'
 import type { Branch, Cancellation, Member } from './branches.ts'
 import type { NamedEvent, SentEvent } from './event-api.ts'
-import type { PlacedRecord } from './history.ts'
+import type { PlacedRecord, PlacedSignal } from './history.ts'
 import type { RejectionLease } from './rejection-lease.ts'
 import type { RunRejections } from './run-rejections.ts'
 import type { RunStore } from './run-store.ts'
@@ -60,16 +60,30 @@ export interface RunDeps {
   adviseOnce(topic: AdviceTopic, facts?: AdviceFacts): void
 }
 
+/**
+ * What a signal means to a wait that has lost a race. The wait takes it only in the first case.
+ * - `listens`: the code that follows the wait may use it.
+ * - `revives`: it would lead the branch that has lost to a step.
+ * - `leavesUntil`: a later wait or the next run is going to get it. That holds for later signals of
+ *   its name until this wait has begun, or else for the rest of the run.
+ */
+export type Listening = 'listens' | 'revives' | { readonly leavesUntil: string | undefined }
+
 /** What a step needs of its execution. */
 export interface StepHost {
   readonly deps: RunDeps
   readonly store: RunStore
   readonly rejections: RunRejections
-  readonly unheard: { mayHaveLost(wait: string): boolean }
+  readonly unheard: {
+    mayHaveLost(wait: string): boolean
+    isFollowedByCode(wait: string): boolean
+    claimable(name: string): PlacedSignal | undefined
+  }
   /** Whether the execution has halted, so that the error of an attempt says nothing. */
   readonly hasHalted: boolean
   /** Returns the value that the function gets for a step, or a promise of it. */
   resultOf(step: OpenStep, record: StepRecord): unknown
+  listeningOf(wait: string, signal: PlacedSignal): Promise<Listening>
   /** The step must be asked for its next move again. */
   review(step: OpenStep): void
   /** The function has done something that changes the step's next move. */

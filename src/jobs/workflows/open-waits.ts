@@ -10,6 +10,8 @@ interface Wait {
   readonly isLost: boolean
   /** Whether the function awaited it once, and no longer seems to. */
   readonly seemsLeft: boolean
+  /** Whether it is lost, and code between it and the race may still want its signal. */
+  readonly mayListen: boolean
   readonly cancellation: object | undefined
   readonly hasUnusedSignal: boolean
   readonly isInsideAttempt: boolean
@@ -33,6 +35,15 @@ export class OpenWaits<W extends Wait> {
   /** Returns the wait for this name that began last, among those that can take a signal. */
   newestFor(name: string): W | undefined {
     return this.#lines.get(name)?.findLast((wait) => !wait.isLost && !wait.cancellation)
+  }
+
+  /** Like {@link newestFor}, after a fresh probe. Call it only while the function is idle. */
+  async probeNewest(name: string): Promise<W | undefined> {
+    for (let wait = this.newestFor(name); wait !== undefined; wait = this.newestFor(name)) {
+      await wait.probe()
+      if (!wait.isLost) return wait
+    }
+    return undefined
   }
 
   add(wait: W): void {
@@ -62,7 +73,9 @@ export class OpenWaits<W extends Wait> {
   firstFor(name: string): W | undefined {
     const line = this.#lines.get(name) ?? []
     return (
-      line.find((wait) => !wait.isLost && !wait.seemsLeft) ?? line.findLast((wait) => !wait.isLost)
+      line.find((wait) => !wait.isLost && !wait.seemsLeft) ??
+      line.findLast((wait) => !wait.isLost) ??
+      line.findLast((wait) => wait.mayListen)
     )
   }
 

@@ -17,6 +17,7 @@ import { handleEndedRun } from './ended-runs.ts'
 import type { Execution, Verdict } from './execution.ts'
 import type { HandBack } from './execution-state.ts'
 import { HISTORY_CHARACTERS_MAX } from './history.ts'
+import { listeningOf } from './look-ahead.ts'
 import type { Misfit } from './misfit.ts'
 import { NextGeneration } from './next-generation.ts'
 import type { RunDeps } from './open-step.ts'
@@ -196,7 +197,10 @@ export class RunDriver {
     const execution = this.#deps.createExecution(this.#deps, store, reading)
     const startDry = async (dry: Execution) => this.#call(dry, await inputOf(this.#deps, dry.store))
     const check = (question: Question) => dependenceOf(question, execution, startDry)
+    const listening: Execution['listeningOf'] = (wait, signal) =>
+      listeningOf(wait, signal, execution, startDry)
     execution.dependenceOf = check
+    execution.listeningOf = listening
     this.#call(execution, input)
     return execution
   }

@@ -1,7 +1,7 @@
 /**
- * Finds the signals that a wait has taken although it had lost a race that no probe can see.
+ * Finds the signals that a wait has taken although it had lost a race.
  *
- * Such a loser looks like a listener in the background, so giving its signal to a second wait could
+ * Such a loser may be a listener in the background, so giving its signal to a second wait could
  * count one approval twice. Instead, the signal is *in doubt* from the moment at which the function
  * gets it and shows no reaction. That does no harm until a later wait asks for the same name. A dry
  * run then shows whether the signal has made any difference. If it has not, the run fails, and the
@@ -10,6 +10,7 @@
  * The records have all that a replay needs for the same verdict: `may_have_lost` raises a doubt,
  * and `heard` ends it.
  */
+import { isRaceLoser } from '../../core/base/index.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { StepRecord } from '../wire/browser.ts'
 import { watchAwaits } from './await-watch.ts'
@@ -24,6 +25,7 @@ import type { WaitStep } from './wait-step.ts'
  * of code without an `await`.
  */
 interface Use {
+  readonly promise: Promise<unknown>
   readonly begunAt: number
   awaitedAt?: number
   /** Whether anything but a single `await` has got the promise, such as a callback or a race. */
@@ -36,6 +38,8 @@ interface Doubt {
   readonly step: OpenStep
   readonly wait: string
   readonly signal: PlacedSignal
+  /** Whether the wait is known to have lost. */
+  readonly isClaimable: boolean
   /** The latest wait that may have been meant to get the signal. */
   rival?: string | undefined
 }
@@ -47,7 +51,7 @@ export interface Question {
   readonly isInner: boolean
   readonly signal: number
   /** The later wait that may be meant to get the signal, or else the step around it. */
-  readonly rival: string | undefined
+  readonly rival?: string | undefined
   readonly isRivalInner: boolean
 }
 
@@ -102,7 +106,7 @@ export class UnheardSignals {
 
   /** Returns the same promise, which the code of the workflow is about to get for this wait. */
   watch(wait: string, promise: Promise<unknown>): Promise<unknown> {
-    const use: Use = { begunAt: this.#now() }
+    const use: Use = { promise, begunAt: this.#now() }
     this.#uses.set(wait, use)
     return watchAwaits(promise, (how) => {
       if (how === 'then' || use.awaitedAt !== undefined) use.isPassedOn = true
@@ -115,6 +119,22 @@ export class UnheardSignals {
   mayHaveLost(wait: string): boolean {
     const { awaitedAt, isPassedOn = false } = this.#uses.get(wait) ?? {}
     return awaitedAt !== undefined && (isPassedOn || this.#stepBegunAt > awaitedAt)
+  }
+
+  /** Whether a lost wait is in its race only through a callback or a helper. */
+  isFollowedByCode(wait: string): boolean {
+    const use = this.#uses.get(wait)
+    return use !== undefined && !isRaceLoser(use.promise)
+  }
+
+  /**
+   * Returns the oldest signal of this name that a known loser has taken, and may have to return.
+   */
+  claimable(name: string): PlacedSignal | undefined {
+    for (const doubts of this.#doubts.values())
+      for (const { isClaimable, signal } of doubts)
+        if (isClaimable && signal.name === name) return signal
+    return undefined
   }
 
   stepBegins(): void {
@@ -132,7 +152,8 @@ export class UnheardSignals {
     if (!(record.may_have_lost || hasWaits) || this.#heard.has(step.name)) return
     const doubts = this.#recordsWithin(record).flatMap(({ kind, name, signal: place = -1 }) => {
       const signal = kind === 'wait' ? this.#store.history.signal(place) : undefined
-      return signal === undefined ? [] : { step, wait: name, signal }
+      const isClaimable = record.has_lost === true
+      return signal === undefined ? [] : { step, wait: name, signal, isClaimable }
     })
     if (doubts.length === 0 || step.cancellation !== undefined) return
     this.#doubts.set(step.name, doubts)
@@ -162,21 +183,36 @@ export class UnheardSignals {
   async problem(situation: Situation): Promise<string | undefined> {
     for (const doubts of this.#doubts.values())
       for (const doubt of doubts) {
-        if (!(await this.#isUnheard(doubt, situation))) continue
+        const isMissed = doubt.isClaimable
+          ? this.#isClaimed(doubt, situation)
+          : this.#isUnheard(doubt, situation)
+        if (!(await isMissed)) continue
         this.#returnSignal(doubt)
         return problemText('signal is unheard', doubt.wait, doubt.signal.name, doubt.rival)
       }
     return undefined
   }
 
+  /**
+   * The rival of a known loser is any wait that the look ahead has not foreseen. It cannot just get
+   * the signal, because the work of a step may have read what the listener has stored.
+   */
+  async #isClaimed(doubt: Doubt, { dependenceOf, ending }: Situation): Promise<boolean> {
+    const { signal, wait: step } = doubt
+    doubt.rival = (await this.#waits.probeNewest(signal.name))?.name
+    if (doubt.rival === undefined && !goesOnOver(signal, ending)) return false
+    const question = { step, isInner: false, signal: signal.place, isRivalInner: false }
+    if ((await dependenceOf(question)) === 'dependent') this.#hear(step)
+    return this.#doubts.has(step)
+  }
+
   /** A doubt that a dry run leaves open stays, until its rival is about to end or has gone. */
   async #isUnheard(doubt: Doubt, situation: Situation): Promise<boolean> {
     const { dependenceOf, due, ending, progress } = situation
-    const { name, place, start } = doubt.signal
+    const { name, place } = doubt.signal
     const rival = this.#rivalOf(doubt)
     doubt.rival = rival?.name ?? doubt.rival
-    // A run that completes over a signal of `startOrSignal` would begin again with it.
-    const goesOn = ending === 'continues' || (ending !== undefined && start !== undefined)
+    const goesOn = goesOnOver(doubt.signal, ending)
     if (!this.#doubts.has(doubt.step.name) || (doubt.rival === undefined && !goesOn)) return false
     const isDue = rival === due && this.#waits.firstFor(name) === due
     const isLastChance = goesOn || rival === undefined || isDue
@@ -220,7 +256,12 @@ export class UnheardSignals {
     this.#store.append({
       ...waiting,
       ...{ state: 'waiting', returned_signal: signal.place },
-      ...{ signal: undefined, may_have_lost: undefined, reopened_for: undefined },
+      ...{
+        signal: undefined,
+        may_have_lost: undefined,
+        has_lost: undefined,
+        reopened_for: undefined,
+      },
     })
   }
 
@@ -257,6 +298,11 @@ export class UnheardSignals {
     })
     return ++this.#turn
   }
+}
+
+/** A run that completes over a signal of `startOrSignal` would begin again with it. */
+export function goesOnOver({ start }: PlacedSignal, ending: Situation['ending']): boolean {
+  return ending === 'continues' || (ending !== undefined && start !== undefined)
 }
 
 function outermostOf(step: OpenStep): OpenStep {

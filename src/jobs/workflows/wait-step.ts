@@ -3,9 +3,10 @@
  * wins if it arrived in time, however late a worker looks. A later one is kept for the next wait.
  *
  * Of several waits for one signal, the oldest gets it. A wait that has lost a race is still open,
- * but takes no signal unless the function awaits it again. If it only seems to have been left, it
- * gives way to any newer wait. unheard-signals.ts deals with a loser that takes a signal all the
- * same.
+ * and gives way to any other, unless the function awaits it again. If it only seems to have been
+ * left, it gives way to any newer wait. A loser takes a signal only as a *listener*: code stands
+ * between it and the race, that code begins no step of its own, and no later wait is foreseen.
+ * unheard-signals.ts deals with the signals that losers have taken.
  */
 
 import { copyValue, SchemaError, workflowQueue } from '../../core/wire/browser.ts'
@@ -48,6 +49,10 @@ export class WaitStep extends OpenStep {
   #checked: { readonly value: unknown } | undefined
   /** Whether the step needs a record before it looks at a signal again. */
   #mustBegin = false
+  /** Whether a signal would make the branch that has lost go on to a step. */
+  #wouldRevive = false
+  /** For each name, the signal that the lost step has last left to others, and for how long. */
+  #left: Map<string, { readonly place: number; readonly until: string | undefined }> | undefined
 
   constructor(init: StepInit, wait: WaitInit) {
     super(init)
@@ -58,6 +63,10 @@ export class WaitStep extends OpenStep {
   /** The function may have awaited the step again, so a further signal needs another probe. */
   get isLost(): boolean {
     return this.#lostAtSignals === this.host.store.history.signalCount
+  }
+
+  get mayListen(): boolean {
+    return this.isLost && this.host.unheard.isFollowedByCode(this.name)
   }
 
   get seemsLeft(): boolean {
@@ -131,7 +140,7 @@ export class WaitStep extends OpenStep {
 
   /** The run is going on as if no signal had come, although the step may be meant to listen. */
   adviseOfLeftSignal(): void {
-    if (!this.isLost || !this.hasUnusedSignal) return
+    if (!this.mayListen || !this.#wouldRevive || !this.hasUnusedSignal) return
     const { deps, store } = this.host
     deps.adviseOnce('left signal', { run: store.message.messageId, step: this.name })
   }
@@ -223,9 +232,9 @@ export class WaitStep extends OpenStep {
   }
 
   #hasSignalUpTo(time: number): boolean {
-    const { history } = this.host.store
+    const { store, unheard } = this.host
     return this.signalNames.some((name) => {
-      const signal = history.unusedSignal(name)
+      const signal = unheard.claimable(name) ?? store.history.unusedSignal(name)
       return signal !== undefined && signal.at <= time
     })
   }
@@ -245,20 +254,41 @@ export class WaitStep extends OpenStep {
   #oldestSignal(): PlacedSignal | undefined {
     const { history } = this.host.store
     const { waits } = this.#init
-    if (this.isLost) return undefined
+    if (this.isLost && this.#wouldRevive) return undefined
     const signals = this.signalNames
       .flatMap((name) => history.unusedSignal(name) ?? [])
-      .filter(({ name }) => waits.firstFor(name) === this)
+      .filter((signal) => waits.firstFor(signal.name) === this && !this.#leaves(signal))
     return signals.sort((a, b) => a.place - b.place)[0]
+  }
+
+  #leaves({ name, place }: PlacedSignal): boolean {
+    const left = this.#left?.get(name)
+    if (!this.isLost || left === undefined) return false
+    if (left.place === place || left.until === undefined) return true
+    return this.host.store.history.lastRecord(left.until) === undefined
   }
 
   async #take(signal: PlacedSignal, started_at: number): Promise<StepChange | undefined> {
     const isFirst = (await this.#probeLine(signal.name)) === this
-    this.#checked = isFirst ? await this.accept(signal) : undefined
+    const has_lost = this.isLost || undefined
+    const takes = isFirst && (!has_lost || (await this.#listensTo(signal)))
+    this.#checked = takes ? await this.accept(signal) : undefined
     if (this.#checked === undefined) return void this.#reviewOthers()
     const mayHaveLost = this.#awaitState !== 'awaited' && this.host.unheard.mayHaveLost(this.name)
-    const may_have_lost = mayHaveLost || undefined
-    return { state: 'completed', started_at, signal: signal.place, may_have_lost }
+    const may_have_lost = has_lost ?? (mayHaveLost || undefined)
+    return { state: 'completed', started_at, signal: signal.place, may_have_lost, has_lost }
+  }
+
+  async #listensTo(signal: PlacedSignal): Promise<boolean> {
+    // A dry run does not enter steps, so it cannot tell what follows an inner wait.
+    const isInner = (this.inside ?? this.assumedInside) !== undefined
+    const listening = isInner ? 'revives' : await this.host.listeningOf(this.name, signal)
+    this.#wouldRevive = listening === 'revives'
+    if (typeof listening === 'object') {
+      this.#left ??= new Map()
+      this.#left.set(signal.name, { place: signal.place, until: listening.leavesUntil })
+    }
+    return listening === 'listens'
   }
 
   /**

@@ -271,10 +271,11 @@ describe('a wait that has lost a race', () => {
   it.each<[string, Define]>([
     ['takes a further step', (run) => run.step('charge', () => {})],
     ['waits without an end', (run) => run.waitFor('other')],
-  ])('is reported if it leaves a signal, and its run %s', async (_, goOn) => {
+  ])('is reported if it leaves a signal and a step, and its run %s', async (_, goOn) => {
     const { fabric, node, start, warnings } = await setUp()
     node.workflow('invoice', async (run) => {
-      await Promise.race([direct(run).then(() => {}), run.sleep('due', 500)])
+      const ship = () => run.step('ship', () => {})
+      await Promise.race([direct(run).then(ship), run.sleep('due', 500)])
       await run.sleep('rest', 5_000)
       await goOn(run)
     })

@@ -45,6 +45,11 @@ export function raceStateIn(stack: string): 'lost' | 'open' | 'none' {
   return stack.includes('awaitInOpenRace', member) ? 'open' : 'lost'
 }
 
+/** Whether this very promise is a pending member of races that are all decided. */
+export function isRaceLoser(promise: Promise<unknown>): boolean {
+  return losers.has(promise)
+}
+
 /**
  * Passes on the outcome of a member of a race, as `then` would.
  * @returns A function to call once the race is decided.
