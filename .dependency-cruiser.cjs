@@ -220,7 +220,7 @@ module.exports = {
       comment: 'The import leads nowhere.',
       severity: 'error',
       // These programs run among packages that their tests install.
-      from: { pathNot: '^test/observe/open-telemetry/[\\w-]+\\.mjs$' },
+      from: { pathNot: '^test/observe/(?:edges|open-telemetry)/[\\w-]+\\.mjs$' },
       to: { couldNotResolve: true },
     },
     {

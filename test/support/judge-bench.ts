@@ -8,13 +8,13 @@ import type {
   WorkLabels,
   WorkRow,
 } from '../../src/core/wire/index.ts'
-import type { Degradation } from '../../src/observe/diagnosis/detectors/degradation.ts'
 import {
   type FabricNames,
   findingsAbout,
-} from '../../src/observe/diagnosis/detectors/degradation-findings.ts'
+} from '../../src/observe/diagnosis/causes/degradation-findings.ts'
+import { rootCauses } from '../../src/observe/diagnosis/causes/root-causes.ts'
+import type { Degradation } from '../../src/observe/diagnosis/detectors/degradation.ts'
 import { type JudgedInterval, WorkJudge } from '../../src/observe/diagnosis/detectors/work-judge.ts'
-import { rootCauses } from '../../src/observe/diagnosis/doctor/root-causes.ts'
 
 export const NAMES = {
   clusterId: 'shop',

@@ -20,6 +20,7 @@ export async function measuredFabric(
     },
   )
   const rows: WorkRow[] = []
+  const callerEnds: WorkRow[] = []
   const changes: WorkChange[] = []
   const resources: ResourceReading[] = []
   function observe(index: number): void {
@@ -27,6 +28,7 @@ export async function measuredFabric(
     work.onChange((change) => changes.push(change))
     work.onInterval((interval) => {
       rows.push(...interval.rows)
+      callerEnds.push(...(interval.callerEnds ?? []))
       resources.push(...interval.resources)
     })
   }
@@ -50,6 +52,11 @@ export async function measuredFabric(
       return groupRows(named, labels)
         .map((row) => ({ ...row.labels, ...row.cell }))
         .sort((a, b) => (a.operation ?? '').localeCompare(b.operation ?? ''))
+    },
+    /** Ends the interval, and returns all rows so far, including the callers' ends of calls. */
+    async allRows() {
+      await fabric.advance(10_000)
+      return { rows, callerEnds }
     },
     sleep: (index: number, ms: number) =>
       new Promise<void>((resolve) => void fabric.env(index).timers.after(ms, resolve)),

@@ -86,6 +86,7 @@ export class ReplicaNetwork implements Network {
     await this.#probe(url, options)
     throw new TransportConnectionError(
       `no replica has registered ${url} in the database. To link with other nodes, set peer_auth_token`,
+      { code: 'NO_CREDENTIAL' },
     )
   }
 

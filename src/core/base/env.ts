@@ -35,6 +35,8 @@ export interface Timers {
    * wake-ups.
    */
   readonly wakeUpLateMs?: number
+  /** While a simulated process catches up after a stall, the time since that began. */
+  readonly stalledMs?: number
   /**
    * Prevents an idle process from being woken at the time of a timer that has been cancelled. A
    * call costs as much as setting a timer. Absent if the implementation has no such wake-ups.

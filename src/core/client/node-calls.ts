@@ -3,6 +3,7 @@
  * frames and waits for the answers.
  */
 import {
+  asCall,
   backOff,
   currentScope,
   type Env,
@@ -19,6 +20,7 @@ import {
   type WaitFor,
   type WaitTarget,
   withCaller,
+  withSentAt,
   withTraceKey,
 } from '../wire/browser.ts'
 import {
@@ -122,10 +124,19 @@ export class NodeCalls {
     const caller = callerOf(options, fun)
     if (caller === undefined)
       return this.#link.ask(u, text, kind, timeoutMs, signal, fun, traceIdIn(trace?.traceparent))
-    const { frame, traceKey } = nested(text, caller, trace)
+    const isQueued = fun.startsWith('queue_')
+    const { frame, traceKey } = nested(
+      isQueued ? text : withSentAt(text, this.#env.clock.wall()),
+      caller,
+      trace,
+    )
     const ask = () => this.#link.ask<T>(u, frame, kind, timeoutMs, signal, fun, traceKey)
     // A send or a job is a step of its own, with the id of its message.
-    return fun.startsWith('queue_') ? ask() : inCurrentScope(fun, u, ask)
+    return isQueued ? ask() : asCall(this.#outgoing(options, fun, args), u, ask)
+  }
+
+  #outgoing({ kwargs, signal }: CallOptions, fun: string, args: readonly unknown[]) {
+    return { fun, args: kwargs ? [args, kwargs] : args, signal, callee: this.#options.url }
   }
 
   callFollowed(
@@ -158,9 +169,12 @@ export class NodeCalls {
     if (waitFor === undefined) {
       const text = followedFrame(plain, { id, timeoutMs, isOwnLimit, partsAhead, waits: [] })
       const { frame, traceKey } = nested(text, caller, trace)
-      return inCurrentScope(fun, u, () =>
-        this.#followed.run<T>({ ...request, text: frame, traceKey, timeoutMs, plainText: plain }),
-      )
+      const run = () =>
+        this.#followed.run<T>({ ...request, text: frame, traceKey, timeoutMs, plainText: plain })
+      // The reader of a stream decides how long it takes.
+      return receiver === undefined
+        ? asCall(this.#outgoing(options, fun, args), u, run)
+        : inCurrentScope(fun, u, run)
     }
     return this.#retryAfterShutdown(timeoutMs, signal, (leftMs, waitedSeconds) => {
       const waits = [{ waitFor: withExtendedBacklog(waitFor, waitedSeconds) }]

@@ -83,7 +83,7 @@ export interface ClientOptions {
    */
   readonly release?: string | undefined
   /**
-   * Whether the calls, sends and publications of a queue's handler are linked to that queue.
+   * Whether the calls, sends and publications of a handler are linked to its queue or topic.
    * Default true.
    */
   readonly callGraph?: boolean | undefined

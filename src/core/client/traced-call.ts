@@ -4,15 +4,21 @@
  */
 import {
   type Clock,
+  currentScope,
+  depthOfSend,
   describeThrown,
   isNotExported,
   isThenable,
   NOT_EXPORTED,
   type Random,
+  TRACE_DEPTH_MAX,
   type TraceContext,
   type Tracer,
   type TraceSpan,
+  traceIdIn,
   traceIdOf,
+  type WorkScope,
+  withDepth,
   withTraceId,
 } from '../base/index.ts'
 import { type RawJson, type RpcError, type TraceHop, traceContextOf } from '../wire/browser.ts'
@@ -157,7 +163,8 @@ export function tracedReceiver<
   M extends { readonly topic: string; readonly headers: Readonly<Record<string, unknown>> },
 >(tracer: Tracer, receive: (message: M) => unknown): (message: M) => unknown {
   return (message) => {
-    const publisher = traceContextOf(message.headers)
+    const { headers } = message
+    const publisher = isNotExported(headers.tracestate) ? undefined : traceContextOf(headers)
     const attributes = messaging(message.topic, 'process')
     const span =
       publisher && tracer.start(publisher, { event: 'process', kind: 'consumer', attributes })
@@ -206,10 +213,64 @@ export function traceHeaders({ baggage, traceparent, tracestate }: TraceContext)
   }
 }
 
-/** Like {@link traceHeaders}, for a sender without a tracer. */
-export function keptTraceHeaders(traceKey: string): MessageHeaders {
+/**
+ * Adds the trace id of the present work to the headers of a message whose sender has no span.
+ * Without it, a message has its own id, and its kept trace is linked to its sender's.
+ * @param depth The place of the message in its chain.
+ */
+export function withKeptTrace(
+  given: MessageHeaders | undefined,
+  depth = depthOfSend(currentScope()),
+): MessageHeaders | undefined {
+  const scope = currentScope()
+  const traceKey = scope?.traceKey
+  if (scope === undefined || traceKey === undefined) return given
+  const own = withoutInheritedTrace(given, depth)
+  if (depth > TRACE_DEPTH_MAX || own?.traceparent !== undefined) return own
+  // The application's tracer needs the span that it has named, so only the depth changes.
+  if (own !== given && !isNotExported(given?.tracestate))
+    return { ...given, tracestate: withDepth(given?.tracestate, depth) }
+  const kept = keptHeaders(scope, traceKey, depth)
+  return own === undefined ? kept : { ...kept, ...own }
+}
+
+/** The headers that were made last. The messages of one piece of work share them. */
+let lastKept: { readonly traceparent: string; readonly tracestate: string } | undefined
+let lastKey: string | undefined
+let lastDepth = 0
+let lastFlags = ''
+
+function keptHeaders(scope: WorkScope, traceKey: string, depth: number): MessageHeaders {
+  // The flag says "sampled" by default, because a receiver's tracer would otherwise record nothing.
+  const flags = scope.isUnsampled ? '00' : '01'
+  if (lastKept && traceKey === lastKey && depth === lastDepth && flags === lastFlags)
+    return lastKept
   const traceId = traceIdOf(traceKey)
-  return { traceparent: `00-${traceId}-${traceId.slice(16)}-00`, tracestate: NOT_EXPORTED }
+  lastKept = {
+    traceparent: `00-${traceId}-${traceId.slice(16)}-${flags}`,
+    tracestate: depth === 1 ? NOT_EXPORTED : withDepth(NOT_EXPORTED, depth),
+  }
+  lastKey = traceKey
+  lastDepth = depth
+  lastFlags = flags
+  return lastKept
+}
+
+/** Returns the headers as a trace context if {@link withKeptTrace} has just made them. */
+export function keptContextIn(headers: object | undefined): TraceContext | undefined {
+  if (lastKept === undefined || headers !== lastKept) return undefined
+  return { traceparent: lastKept.traceparent, tracestate: lastKept.tracestate, hops: undefined }
+}
+
+/** A handler may pass on the headers of its message, which would keep that message's depth. */
+export function withoutInheritedTrace(
+  headers: MessageHeaders | undefined,
+  depth: number,
+): MessageHeaders | undefined {
+  const given = depth > 1 ? traceIdIn(headers?.traceparent) : undefined
+  if (given === undefined || given !== currentScope()?.traceKey) return headers
+  const { traceparent: _, tracestate: __, ...others } = headers as MessageHeaders
+  return others
 }
 
 /** Ends the span when the promise settles, and returns a promise with the same outcome. */

@@ -20,7 +20,6 @@ export function ownProgram(): ProgramName {
 /**
  * Derives the name of an application from the path of its entry file.
  * @param file The entry file, or undefined if the process was started without one.
- * @internal
  */
 export function programOf(file: string | undefined): string {
   if (file === undefined) return 'node'

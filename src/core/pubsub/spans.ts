@@ -2,7 +2,13 @@
  * The trace spans of publications: one where a message is published, one on each node that delivers
  * it, and one on each node that relays it.
  */
-import type { SpanInit, TraceContext, Tracer, TraceSpan } from '../base/index.ts'
+import {
+  isNotExported,
+  type SpanInit,
+  type TraceContext,
+  type Tracer,
+  type TraceSpan,
+} from '../base/index.ts'
 import type { Message } from '../wire/index.ts'
 
 const SYSTEM = { 'messaging.system': 'mpreg' } as const
@@ -12,7 +18,7 @@ const SYSTEM = { 'messaging.system': 'mpreg' } as const
  * traced.
  */
 export function publicationSpan(tracer: Tracer, message: Message): TraceSpan | undefined {
-  const { trace } = message
+  const trace = isNotExported(message.trace?.tracestate) ? undefined : message.trace
   if (trace === undefined && !tracer.begins()) return undefined
   return tracer.start(trace, {
     event: 'publish',

@@ -2,7 +2,7 @@
  * The context of a running call, as seen by its function, its authorisation hook and the
  * middleware.
  */
-import type { NestedWork, TraceSpan, User, WorkScope, WorkSite } from '../base/index.ts'
+import type { CallerEnd, NestedWork, TraceSpan, User, WorkScope, WorkSite } from '../base/index.ts'
 import type { Decision, WorkMeter, WorkOrigin } from '../telemetry/index.ts'
 import type { KeptSpan, PassedNode, RpcErrorObject } from '../wire/index.ts'
 import type { Reporter } from './execution/partial-results.ts'
@@ -173,11 +173,15 @@ export class RunningCall implements Call, WorkScope {
   example: KeptSpan | undefined
   /** When the function began, in monotonic milliseconds. */
   startedMs = 0
+  /** How long the call had waited at this node before that, if it is known. */
+  waitMs: number | undefined
   /** When the call sent its first partial result, in monotonic milliseconds. */
   firstPartMs: number | undefined
   /** The node to which the call was last sent, and the id that it has there. */
   forwardedTo: string | undefined
   forwardedAs = ''
+  /** It is set if work of this node has made the call, and learns which node is asked. */
+  callerEnd: CallerEnd | undefined
   /** The nodes through which that call went, from this one to the one that has answered. */
   path: readonly string[] | undefined
   /** The nodes that have the function, and why the call did not run on them. */

@@ -158,6 +158,7 @@ describe('settings from the environment', () => {
   it.for([
     ['MPREG_DATABSE_URL', 'MPREG_DATABASE_URL'],
     ['MPREG_AUTH_TOKEN', 'MPREG_AUTH_TOKENS'],
+    ['MPREG_ALERTING__CHANNELS', 'MPREG_ALERTING'],
     ['MPREG_DEFAULTS__PERSISTENCE_CONFIG_DATA_DIR', 'MPREG_PERSISTENCE_CONFIG__DATA_DIR'],
   ] as const)('are refused if they are misspelt, like %s', ([name, meant]) => {
     const message = `${name}: no setting has this environment variable, did you mean ${meant}?`

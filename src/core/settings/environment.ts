@@ -112,9 +112,11 @@ export function givenByEnvironment(environment: Environment): GivenByEnvironment
       ;(isDefault ? defaults : given).push(givenBy({ ...variable, name }, text))
       continue
     }
-    const nearest = variables.get(nearestName(plainName, variables.keys()) ?? '')
+    // A setting that is given as JSON has no variables for its fields.
+    const whole = variables.get(plainName.split('__')[0] as string)
+    const nearest = whole ?? variables.get(nearestName(plainName, variables.keys()) ?? '')
     const message = `no setting has this environment variable${nearest ? `, did you mean ${nearest.name}?` : ''}`
-    if (nearest !== undefined && isMisspelling(plainName, nearest.name)) {
+    if (nearest !== undefined && (whole !== undefined || isMisspelling(plainName, nearest.name))) {
       const fault = { code: 'settings_unknown_key', message } as const
       given.push({ name, path: nearest.path, value: null, fault })
     } else warnings.push(`${name}: ${message}`)

@@ -400,6 +400,16 @@ export function addressOrRange(): Kind<string> {
   )
 }
 
+/** A host name, a pattern such as `*.example.org`, an IP address, or a range in CIDR notation. */
+export function hostPattern(): Kind<string> {
+  const name = 'a host name, an IP address or a CIDR range'
+  return refine({ ...text(), name }, (value, place) =>
+    addressRange(value) !== undefined || /^(?:\*\.)?[\w-][\w.-]*$/.test(value)
+      ? value
+      : place.badValue(`expected ${name}, without a scheme or a port, got ${quote(value)}`),
+  )
+}
+
 /** Extends a kind so that `null` is a real value, rather than meaning "not given". */
 export function nullable<Value, Input>(kind: Kind<Value, Input>): Kind<Value | null, Input | null> {
   return {

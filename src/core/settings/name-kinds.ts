@@ -3,7 +3,7 @@
  * matches any characters. Elsewhere a wildcard is rejected: taken literally it would match nothing,
  * and whatever it was meant to protect would be left open.
  */
-import { hasWildcard, nameEntryFault } from '../base/index.ts'
+import { asServiceName, hasWildcard, nameEntryFault } from '../base/index.ts'
 import { type Kind, list, record, refine, text } from './kinds.ts'
 import { type Place, quote } from './report.ts'
 
@@ -34,6 +34,16 @@ export function topicPatterns(): ReturnType<typeof list<string, string>> {
 /** A single name without wildcards. */
 export function exactName(): Kind<string> {
   return refine(text(), (name, place) => (hasWildcard(name) ? refuseWildcard(name, place) : name))
+}
+
+export function serviceName(): Kind<string> {
+  return refine(text(), (name, place) =>
+    name === asServiceName(name)
+      ? name
+      : place.badValue(
+          `${quote(name)} must be at most 63 letters, digits, dots, dashes and underscores`,
+        ),
+  )
 }
 
 /**

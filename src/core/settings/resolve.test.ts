@@ -165,6 +165,10 @@ describe('normalisation', () => {
     expect(lists.length).toBeGreaterThan(10)
     for (const [key, { kind }] of lists) {
       if (key === 'trustedProxies' || key === 'anonymousAccess') continue
+      if (key === 'insideHosts') {
+        expect(kind.check('*.a.test', new Place('code'))).toEqual(['*.a.test'])
+        continue
+      }
       const item = key.endsWith('Scopes') && key !== 'logDebugScopes' ? 'zone' : 'ws://a:1'
       expect([key, kind.check(item, new Place('code'))]).toEqual([key, [item]])
     }

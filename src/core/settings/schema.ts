@@ -29,6 +29,7 @@ import {
   clusterId,
   type Fields,
   host,
+  hostPattern,
   integer,
   type Kind,
   list,
@@ -51,7 +52,7 @@ import {
   url,
   urlToken,
 } from './kinds.ts'
-import { namespaces } from './name-kinds.ts'
+import { namespaces, serviceName } from './name-kinds.ts'
 import {
   areaPolicy,
   linkCosts,
@@ -113,6 +114,10 @@ const node = {
     'Display name of the node. It is also the publisher name on messages that the node itself publishes.',
     { flag: '--name <name>', flagDefault: 'MPREG Server' },
   ),
+  service: optional(
+    nullable(serviceName()),
+    "Name that the instances of one application share, such as `inventory`. Only they are compared with each other. The default comes from the application's package and program.",
+  ),
   release: optional(
     nullable(text()),
     'Release of the application, such as a version or a commit. Its work is measured by release, and a new release is listed as a change.',
@@ -123,7 +128,7 @@ const node = {
   resources: optional(names, 'Resources that the node announces.', { flag: '--resource <name>' }),
   advertisedUrls: optional(
     nodeUrls,
-    'URLs that other nodes should connect to instead of the node id. Set this behind NAT, or if `host` is a wildcard address.',
+    'URLs that other nodes should connect to instead of the node id. They take the first URL with the best protocol, in the order `wss`, `ws`, `tcps`, `tcp`. Set this behind NAT, or if `host` is a wildcard address.',
     { flag: '--advertised-url <url>' },
   ),
   advertisedHost: optional(
@@ -244,7 +249,11 @@ const transport = {
     20_000,
     'Maximum number of open connections per listener. Further connections are rejected.',
   ),
-  clientMessageBytesMax: setting(bytes(), 20 * MIB, 'Maximum size of a message from a client.'),
+  clientMessageBytesMax: setting(
+    bytes(),
+    20 * MIB,
+    'Maximum size of a message from a client, not counting 400 bytes for its caller and its trace id.',
+  ),
   peerMessageBytesMax: setting(bytes(), 20 * MIB, 'Maximum size of a message from another node.'),
   streamBytesMax: setting(
     bytes(),
@@ -799,13 +808,18 @@ const monitoring = {
     true,
     'Measure the requests that the process makes with `fetch`, `node:http`, database and Redis drivers, and other TCP sockets, by host.',
   ),
+  insideHosts: optional(
+    list(hostPattern()),
+    'Further hosts that get the headers of a trace with each HTTP request, such as `api.example.org`, `*.example.org` or `100.64.0.0/10`. Hosts with a loopback or private address always do.',
+  ),
   traceStatements: optional(
     boolean(),
     'Keep the text of each SQL statement in traces, without its literals and comments. Only operators see it.',
   ),
-  inspectLocks: optional(
+  inspectLocks: setting(
     boolean(),
-    'While a query of `pg` waits, log in to its server in the same way, and read who holds the lock. It is on by default with `mpreg/register`.',
+    true,
+    'While a query of `pg` waits, log in to its server in the same way, and read who holds the lock.',
   ),
   detectRoutes: setting(
     boolean(),

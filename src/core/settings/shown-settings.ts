@@ -56,6 +56,7 @@ const PER_NODE_SETTINGS: ReadonlySet<string> = new Set([
   'node_tags',
   'peers',
   'resources',
+  'service',
 ])
 
 /**

@@ -61,7 +61,7 @@ export function erasedPacked(packed: string, erased: ErasedErrors): string {
   const before = linesOf(packed)
   const after = before.map((line) => {
     const row = failedRow(line)
-    return erased.eraseIn(row) ? JSON.stringify(row) : line
+    return erased.eraseIn(row) ? line.slice(0, line.indexOf('[')) + JSON.stringify(row) : line
   })
   if (after.every((line, at) => line === before[at])) return packed
   const text = after.join('\n')

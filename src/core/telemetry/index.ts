@@ -56,9 +56,9 @@ export {
   type ExplainedCases,
   endingOf,
   failedStepIn,
+  type LostTime,
   UNSERVED_CASES,
 } from './doctor/cases.ts'
-export { causesAmong, rootOf } from './doctor/causality.ts'
 export { commands, isKnownCommand } from './doctor/commands.ts'
 export { remedyForError } from './doctor/error-remedies.ts'
 export {
@@ -124,7 +124,7 @@ export {
   routeBreakWords,
   toReportedBreak,
 } from './doctor/facts/route-break.ts'
-export { type Fault, faults, faultText, slowNodesIn, suspected } from './doctor/faults.ts'
+export { type Fault, faults, faultText, slowNodesIn, suspected, workAt } from './doctor/faults.ts'
 export {
   DETECTOR_CODES,
   FINDING_CODES,
@@ -353,7 +353,16 @@ export {
 } from './waits/wait-report.ts'
 export { WANTED_MAX, type WaitSource } from './waits/wait-sources.ts'
 export { AdmissionMeters } from './work/admission-meters.ts'
-export { ANSWERS, addedAnswers, isNegativeAnswer } from './work/answers.ts'
+export {
+  ANSWERS,
+  addedAnswers,
+  addedShapes,
+  isNegativeAnswer,
+  isShape,
+  OTHER_SHAPE,
+  SHAPE,
+} from './work/answers.ts'
+export { noteAnswer, noteFailure, noteShape, noteShapeOfBody } from './work/caller-outcome.ts'
 export {
   type CaseSample,
   /** @internal */ CaseSamples,
@@ -371,6 +380,7 @@ export {
 } from './work/durations.ts'
 export { OPEN_LABELS, ROW_LABELS } from './work/kind-rows.ts'
 export { type LevelReading, OPEN_MS_MIN, type OpenWork, openLevels } from './work/levels.ts'
+export { SenderDelay } from './work/loop-waits.ts'
 export { measuredError } from './work/measured-error.ts'
 export { errorFingerprint, errorKind, errorPattern, NAME_CHARACTERS_MAX } from './work/names.ts'
 export type { FailureSource } from './work/noted-failures.ts'

@@ -15,6 +15,8 @@ export function givenName(name: string): string {
 }
 
 export interface Deployment {
+  /** The name that the instances of the application share. A Python node has none. */
+  readonly service?: string | undefined
   /** The release of the application. */
   readonly release?: string | undefined
   /** Whether the node's queues are those of its whole cluster, in PostgreSQL. */
@@ -30,7 +32,7 @@ export interface Deployment {
 export function labelsOf(
   name: string,
   version: string,
-  { release, sharesQueues, storesHistory }: Deployment = {},
+  { release, service, sharesQueues, storesHistory }: Deployment = {},
 ): string[] {
   return [
     `${VERSION}${version}`,
@@ -38,6 +40,7 @@ export function labelsOf(
     ...JUDGES_ALL_KINDS_LABELS,
     ...(DEFAULTS.has(name.trim()) ? [] : [`${NAME}${name.slice(0, NAME_MAX)}`]),
     ...(release ? [`${RELEASE}${release.slice(0, NAME_MAX)}`] : []),
+    ...(service ? [`${SERVICE}${service}`] : []),
     ...(sharesQueues ? [SHARED_QUEUES] : []),
     ...(storesHistory ? [STORED_HISTORY] : []),
   ]
@@ -52,10 +55,11 @@ export function reportIn(labels: readonly string[]): Deployment & {
 } {
   const after = (start: string): string | undefined =>
     labels.find((label) => label.startsWith(start))?.slice(start.length)
-  const [name, version] = [after(NAME), after(VERSION)]
+  const [name, version, service] = [after(NAME), after(VERSION), after(SERVICE)]
   return {
     ...(name !== undefined && { name }),
     ...(version !== undefined && { version }),
+    ...(service !== undefined && { service }),
     release: after(RELEASE),
     sharesQueues: labels.includes(SHARED_QUEUES),
     ...(labels.includes(STORED_HISTORY) && { storesHistory: true }),
@@ -72,6 +76,7 @@ export const DRAINED_LABEL = 'node-state=drained'
 const NAME = 'node-name='
 const VERSION = 'node-version='
 const RELEASE = 'node-release='
+const SERVICE = 'node-service='
 const SHARED_QUEUES = 'node-queues=shared'
 const STORED_HISTORY = 'node-history=stored'
 const NAME_MAX = 100

@@ -221,6 +221,8 @@ export interface Limits {
    * it, in bytes. By default, `messageBytesMax` and `streamBytesMax` apply.
    */
   readonly receivedBytesMax?: number
+  /** A message may exceed `receivedBytesMax` by this much, which no error mentions. */
+  readonly toleratedBytes?: number
   /** The maximum size of an inbound stream, in bytes. */
   readonly streamBytesMax: number
   /**

@@ -101,6 +101,7 @@ export {
   thrownClassOf,
 } from './rpc/remote-failure.ts'
 export { type CommandInit, encodeRpcRequest, type RequestInit } from './rpc/rpc-client.ts'
+export { withSentAt } from './rpc/sent-member.ts'
 export { withTraceKey } from './rpc/trace-key-member.ts'
 export { isUserFacing } from './rpc/user-messages.ts'
 export { type Conforming, conformReceived, SchemaError, type SchemaIssue } from './schema-error.ts'

@@ -7,7 +7,7 @@
  * are ignored. In a publication they are message headers, so they reach the subscribers. A frame
  * without a trace context has none of them.
  */
-import { copiedText, type TraceContext } from '../base/index.ts'
+import { copiedText, type TraceContext, traceIdIn } from '../base/index.ts'
 import { RawJson, withMembers } from './codec/json.ts'
 import { LayoutReader } from './codec/layout-reader.ts'
 
@@ -36,13 +36,6 @@ const HOPS = 'trace_hops'
  */
 const ALONE = /^\{"traceparent":"([0-9a-f-]{55})"\}$/
 /**
- * Matches a traceparent: version, trace id, span id and flags. Version 00 has exactly these fields,
- * and later versions may have more.
- */
-const TRACEPARENT =
-  /^(?!ff|00-.{52}.)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-[\w.~-]*)?$/
-const TRACEPARENT_CHARACTERS_MAX = 128
-/**
  * The maximum length of a tracestate. It is the minimum that the W3C specification asks
  * implementations to propagate.
  */
@@ -66,13 +59,7 @@ export function traceContextOf(members: {
   readonly trace_hops?: unknown
 }): TraceContext | undefined {
   const { baggage, traceparent, tracestate, trace_hops: hops } = members
-  if (
-    traceparent === undefined ||
-    typeof traceparent !== 'string' ||
-    traceparent.length > TRACEPARENT_CHARACTERS_MAX
-  )
-    return undefined
-  if (!TRACEPARENT.test(traceparent)) return undefined
+  if (typeof traceparent !== 'string' || traceIdIn(traceparent) === undefined) return undefined
   return {
     traceparent,
     tracestate: headerText(tracestate, TRACESTATE_CHARACTERS_MAX),

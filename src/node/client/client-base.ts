@@ -10,10 +10,12 @@ import {
   type Coordination,
   contained,
   type Env,
+  foldIds,
   type Member,
   type PresenceEvent,
   type PresenceWatch,
   type ResultStream,
+  SubscriberScopes,
   type Tracer,
   type WatchPresenceOptions,
 } from '../../core/base/index.ts'
@@ -61,6 +63,7 @@ export abstract class ClientBase extends QueueClient {
   protected readonly losses: ClientLosses
   readonly #env: Env
   readonly #tracer: Tracer | undefined
+  readonly #callGraph: boolean
   readonly #addSubscription = (...given: SubscribeArguments) => this.addSubscription(...given)
   #cache: ClientCache | undefined
   #coordination: Coordination | undefined
@@ -69,6 +72,7 @@ export abstract class ClientBase extends QueueClient {
     super(env, options)
     this.#env = env
     this.#tracer = options.tracer
+    this.#callGraph = options.callGraph ?? true
     this.losses = new ClientLosses(env.timers, (losses) => this.reportLosses(losses))
     if (this.checks !== undefined) this.#checkPublications(this.checks)
     this.checks?.richCalls?.extend(this as unknown as CallingClient)
@@ -128,7 +132,13 @@ export abstract class ClientBase extends QueueClient {
     checkCallback('the receiver of messages', receive)
     checkOptions('subscribe', options)
     const traced = this.#tracer === undefined ? receive : tracedReceiver(this.#tracer, receive)
-    const accept = this.checks?.receiving(traced) ?? traced
+    const scopes = this.#callGraph ? new SubscriberScopes(this.#env) : undefined
+    // Only the work of a message with a trace id is followed, so other messages cost nothing more.
+    const scoped = (message: Message) =>
+      scopes === undefined || message.headers.traceparent === undefined
+        ? traced(message)
+        : scopes.run(foldIds(message.topic), () => traced(message), message)
+    const accept = this.checks?.receiving(scoped) ?? scoped
     const checked = (message: Message) => contained(() => accept(message))
     if (options.presence === undefined) return this.addSubscription(patterns, checked, options)
     return subscribeAsMember(this.#env, this.#addSubscription, patterns, checked, options)

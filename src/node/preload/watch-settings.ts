@@ -1,5 +1,7 @@
 /** Turns the environment of an application into that of the node which watches it. */
+
 import { randomBytes } from 'node:crypto'
+import { asServiceName } from '../../core/base/index.ts'
 import {
   givenByEnvironment,
   type Subsystem,
@@ -50,11 +52,12 @@ export function watchSettings(
   )
   const hasToken = used.some((name) => keyOf(name) === 'NODE_MONITORING_TOKEN')
   const token = hasToken ? undefined : randomBytes(32).toString('hex')
+  const name = given.MPREG_NAME?.trim() || given.MPREG_DEFAULTS__NAME?.trim()
   const environment: Record<string, string | undefined> = {
     MPREG_DEFAULTS__NODE_MONITORING_TOKEN: token,
     MPREG_DEFAULTS__NAME: program,
+    MPREG_DEFAULTS__SERVICE: name && asServiceName(name),
     MPREG_DEFAULTS__MONITORING_HOST: '127.0.0.1',
-    MPREG_DEFAULTS__INSPECT_LOCKS: 'true',
     ...Object.fromEntries(used.map((name) => [name, given[name]])),
     // The action `restart` would end the process with an exit code of its own.
     MPREG_SUPERVISED: 'false',

@@ -2,6 +2,7 @@
  * Records the requests that the application makes to other services, such as APIs and databases.
  */
 import {
+  Attempts,
   type Cancel,
   currentScope,
   type Env,
@@ -11,6 +12,9 @@ import {
 import {
   EXAMPLE_MS_MIN,
   NAME_CHARACTERS_MAX,
+  noteAnswer,
+  noteFailure,
+  noteShapeOfBody,
   type WaitReport,
   type WorkMeter,
   type WorkSeries,
@@ -20,7 +24,9 @@ import { FIRST_BYTE, type WorkLabels } from '../../core/wire/index.ts'
 import { ApplicationLocks } from './application-locks.ts'
 import { CallingLines, CallOrigin } from './calling-lines.ts'
 import { reportDependencies } from './dependency-waits.ts'
-import { noteAnswer } from './note-answer.ts'
+import type { HttpTracer } from './edges/http-spans.ts'
+import { InsideHosts } from './edges/inside-hosts.ts'
+import { OwnEdges } from './edges/own-edges.ts'
 import { type DriverConnection, OpenRequests, type Operation } from './open-requests.ts'
 import {
   CANCELLED,
@@ -37,8 +43,6 @@ const CALLERS_MAX = 2_000
 const HOSTS_MAX = 1_000
 /** The time to the first byte is recorded only if the body has taken this much longer. */
 const BODY_MS_MIN = 10
-/** Further failures within one caller count as if they had made it fail. */
-const FAILURES_MAX = 1_000
 /** If a request is noticed this late, the code that has made it is no longer on the stack. */
 const ON_STACK_MS_MAX = 50
 const POOL_SUMMARY = 'wait for a connection'
@@ -64,6 +68,8 @@ interface EndDetails {
 interface BeginDetails {
   /** What the request asks for. It must contain no value of the application. */
   readonly summary?: string | undefined
+  /** What makes two requests equal, such as the method and URL. It is compared, and never shown. */
+  readonly request?: unknown
   /** Whether it goes to a database, whose measurements can be split by their summary. */
   readonly isQuery?: boolean
   /** The text of a query without its literals. */
@@ -84,6 +90,9 @@ interface DependencyOptions {
   readonly traceStatements?: boolean | undefined
   /** The setting of this name. */
   readonly inspectLocks?: boolean | undefined
+  /** The setting of this name. */
+  readonly insideHosts?: readonly string[] | undefined
+  readonly tracer?: HttpTracer | undefined
 }
 
 function stepName(name: string, operation: Operation): string {
@@ -96,16 +105,41 @@ function count(meter: WorkMeter, ms: number, outcome: string | undefined): void 
   else meter.failed(outcome, ms)
 }
 
-/** Lets the caller say, when it ends, whether it has succeeded despite this failure. */
-function noteFailure({ nested }: WorkScope, meter: WorkMeter): void {
-  if (nested === undefined) return
-  nested.failures ??= []
-  if (nested.failures.length < FAILURES_MAX) nested.failures.push(meter)
+function noteSuccess(
+  meter: WorkMeter,
+  scope: WorkScope | undefined,
+  answer: string | undefined,
+  response: ResponseTimes | undefined,
+): void {
+  if (answer !== undefined) noteAnswer(meter, scope, answer)
+  if (response?.json?.isKept) noteShapeOfBody(meter, scope, response.json)
+}
+
+/** Returns the function that ends the attempt, and says whether it has repeated an earlier one. */
+function beginAttempt(
+  scope: WorkScope | undefined,
+  name: string,
+  begun: BeginDetails | undefined,
+  sinceMs: number,
+): ((isFailed: boolean, nowMs: number) => boolean) | undefined {
+  if (scope?.nested === undefined) return undefined
+  scope.nested.attempts ??= new Attempts()
+  const { attempts } = scope.nested
+  const attempt = { target: `${name} ${begun?.summary}`, request: begun?.request, sinceMs }
+  const isRepeat = attempts.repeats(attempt)
+  const handle = attempts.begin(attempt)
+  return (isFailed, nowMs) => {
+    attempts.end(handle, isFailed, nowMs)
+    return isRepeat
+  }
 }
 
 export class DependencyMeters {
   readonly env: Env
   readonly keepsStatements: boolean
+  readonly edges: OwnEdges
+  readonly inside: InsideHosts
+  readonly tracer: HttpTracer | undefined
   readonly #lines: CallingLines
   readonly #locks: ApplicationLocks | undefined
   readonly #statements: StatementMeters
@@ -123,6 +157,9 @@ export class DependencyMeters {
   constructor(env: Env, work: WorkTable, release: string | undefined, options?: DependencyOptions) {
     this.env = env
     this.keepsStatements = options?.traceStatements === true
+    this.edges = new OwnEdges(env)
+    this.inside = new InsideHosts(options?.insideHosts)
+    this.tracer = options?.tracer
     this.#lines = new CallingLines(env)
     if (options?.inspectLocks === true) this.#locks = new ApplicationLocks(env)
     this.#statements = new StatementMeters(work)
@@ -187,8 +224,9 @@ export class DependencyMeters {
     waitsFor?: RequestWait,
     summary?: string,
     onStep?: BeginDetails['onStep'],
+    request?: string,
   ): EndRequest {
-    const end = this.callerIn(scope).begin(name, 'request', { waitsFor, summary, onStep })
+    const end = this.callerIn(scope).begin(name, 'request', { waitsFor, summary, onStep, request })
     return (failure, response) => end(failure, { response }, response?.answer)
   }
 
@@ -233,6 +271,8 @@ export class DependencyMeters {
       connection: begun?.connection,
     })
     const step = this.#beginStep(scope, name, operation, begun, origin)
+    const endAttempt =
+      operation === 'request' && step ? beginAttempt(scope, name, begun, sinceMs) : undefined
     let hasEnded = false
     return (outcome, details, answer) => {
       if (hasEnded) return
@@ -244,8 +284,9 @@ export class DependencyMeters {
       const error = outcome === UNRECORDED ? undefined : outcome
       step?.end({ name: lateName, error, answer, agoMs })
       origin?.ended(step, error !== undefined)
-      if (outcome === UNRECORDED) return
       const endedMs = details?.response?.endedMs ?? this.env.clock.monotonic() - agoMs
+      const isRepeat = endAttempt?.(error !== undefined, endedMs)
+      if (outcome === UNRECORDED) return
       const ms = Math.max(0, endedMs - sinceMs) + (details?.setupMs ?? 0)
       this.#noteFirstByte(finalName, labels, sinceMs, details?.response)
       const reason = details?.reason
@@ -253,10 +294,11 @@ export class DependencyMeters {
         finalName,
         reason ? { ...labels, reason } : labels,
       )
+      if (isRepeat) meter.repeated()
       count(meter, ms, outcome)
       const twin = this.#countStatement(finalName, begun, ms, outcome, answer)
       this.#linkToWork(meter, twin, scope, ms, outcome === CANCELLED ? undefined : outcome)
-      if (outcome === undefined && answer !== undefined) noteAnswer(meter, scope, answer)
+      if (outcome === undefined) noteSuccess(meter, scope, answer, details?.response)
     }
   }
 

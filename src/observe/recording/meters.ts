@@ -4,11 +4,13 @@
  * src/node/diagnosis/thresholds/telemetry.ts evaluates the results.
  */
 import {
+  type CallRecorder,
   type Cancel,
   type Clock,
   callerLabel,
   type Env,
   postgresServers,
+  recordCallsOfProcess,
   recordClaims,
 } from '../../core/base/index.ts'
 import {
@@ -55,6 +57,7 @@ import type { QueueStorage } from '../../jobs/storage/index.ts'
 import { ConnectionMeters } from './connection-meters.ts'
 import { measureDatabase } from './database-meters.ts'
 import { DependencyMeters } from './dependency-meters.ts'
+import type { HttpTracer } from './edges/http-spans.ts'
 import { failureSourceOf } from './failure-source.ts'
 import { FailureStreaks } from './failure-streaks.ts'
 import { FunctionWindow } from './function-window.ts'
@@ -68,6 +71,7 @@ export interface MetersDeps {
   readonly env: Env
   readonly settings: Settings
   readonly work: WorkTable
+  readonly httpTracer?: HttpTracer | undefined
   /** The release of the application that embeds the node. */
   readonly release: string | undefined
   /**
@@ -128,6 +132,8 @@ export class Meters implements RequestObserver {
   readonly #subscribed: WorkMeter
   #stopDatabase: Cancel | undefined
   #stopDrivers: Cancel | undefined
+  #stopClients: Cancel | undefined
+  #stopLoop: Cancel | undefined
   #stopCollections: Cancel | undefined
   #isClosed = false
 
@@ -142,8 +148,16 @@ export class Meters implements RequestObserver {
     this.dependencies = new DependencyMeters(env, work, release, {
       traceStatements: settings.traceStatements,
       inspectLocks: settings.inspectLocks,
+      insideHosts: settings.insideHosts,
+      tracer: deps.httpTracer,
     })
-    this.routes = new RouteMeters(env, work, { callGraph: settings.callGraph, release })
+    work.examples.serversOf = (host) => this.dependencies.edges.serversOf(host)
+    work.served = () => this.dependencies.edges.served()
+    this.routes = new RouteMeters(env, work, {
+      callGraph: settings.callGraph,
+      release,
+      tracer: deps.httpTracer,
+    })
     work.addLevels(() => openCallLevels(deps))
     const claims = new OpenClaims(clock)
     const databaseServers = postgresServers(settings.persistenceConfig?.postgresUrl)
@@ -336,6 +350,16 @@ export class Meters implements RequestObserver {
     if (!this.#isClosed) this.#stopDrivers ??= watchDrivers(this.dependencies)
   }
 
+  /** Records the calls that are made by the handlers of the process's clients. */
+  watchClients(recorder: CallRecorder): void {
+    if (!this.#isClosed) this.#stopClients ??= recordCallsOfProcess(recorder)
+  }
+
+  /** Measures for how long requests wait for the real event loop. */
+  watchLoop(readIdleMs: () => number): void {
+    if (!this.#isClosed) this.#stopLoop ??= this.#work.busyLoop.watch(readIdleMs)
+  }
+
   /** A simulated node must not do this, because the thread pool and the heap are real. */
   watchRuntime(): void {
     this.#work.waits.add(new ThreadPoolProbe())
@@ -345,6 +369,8 @@ export class Meters implements RequestObserver {
   close(): void {
     this.#isClosed = true
     this.#stopDrivers?.()
+    this.#stopClients?.()
+    this.#stopLoop?.()
     this.#stopCollections?.()
     this.dependencies.close()
     this.#stopDatabase?.()

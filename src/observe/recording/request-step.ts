@@ -57,6 +57,12 @@ export class RequestStep {
     this.#beforeEnd = listener
   }
 
+  /** Sets the id by which the span of the service that answers the request names this step. */
+  setId(id: string): void {
+    this.#step.id = id
+    this.#outer?.setId(id)
+  }
+
   setStatement(statement: string): void {
     this.#step.statement = statement
     this.#outer?.setStatement(statement)

@@ -75,14 +75,17 @@ export function createNodeTracing({ env, nodeId, settings }: NodeTracingDeps) {
     return recorder
   }
 
+  const tracer = createTracer({
+    clock: env.clock,
+    errors: errorFormsOf(env.log),
+    node: nodeId,
+    recorder: look,
+    carrier: () => carrier,
+  })
   return {
-    tracer: createTracer({
-      clock: env.clock,
-      errors: errorFormsOf(env.log),
-      node: nodeId,
-      recorder: look,
-      carrier: () => carrier,
-    }),
+    tracer,
+    /** An SDK has its own instrumentations for HTTP, whose spans the node must not repeat. */
+    httpTracer: () => (otlp === undefined || isOpenTelemetryRegistered() ? undefined : tracer),
     /** Returns undefined if there is nothing to wait for. */
     start() {
       for (const warning of choice.warnings) env.log.scope('core.tracing').warn(warning)

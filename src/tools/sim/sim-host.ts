@@ -59,6 +59,7 @@ export class SimHost {
   #draining = false
   #drained = 0
   #stalls = 0
+  #stalledSinceMs = 0
 
   constructor(world: World, name: string) {
     this.world = world
@@ -84,6 +85,10 @@ export class SimHost {
     this.#endStall()
   }
 
+  get stalledMs(): number {
+    return this.stalled ? this.monotonic() - this.#stalledSinceMs : 0
+  }
+
   /**
    * Suspends the process for `ms`. If it is already stalled, the stall now ends `ms` from this
    * call.
@@ -95,6 +100,7 @@ export class SimHost {
     this.#backlog = this.#backlog?.slice(this.#drained) ?? []
     this.#draining = false
     this.#drained = 0
+    if (running) this.#stalledSinceMs = this.monotonic()
     if (running) this.onStall?.(true)
     this.world.time.timers.after(ms, () => {
       if (stall === this.#stalls) this.resume()
@@ -218,7 +224,13 @@ export class Incarnation implements StepOwner {
       clock,
       random,
       log,
-      timers: { after: (ms, fn) => this.#after(ms, fn), every: (ms, fn) => this.#every(ms, fn) },
+      timers: {
+        after: (ms, fn) => this.#after(ms, fn),
+        every: (ms, fn) => this.#every(ms, fn),
+        get stalledMs() {
+          return host.stalledMs
+        },
+      },
     }
   }
 

@@ -1,6 +1,8 @@
 /** Tests whom the network of a replica admits, on real sockets and with a registry in memory. */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { anonymousRule } from '../../../src/cluster/authorization/index.ts'
+import { dialFailure } from '../../../src/cluster/fabric/dialing/failure-code.ts'
 import { Challenge } from '../../../src/cluster/replicas/challenge.ts'
 import { ReplicaNetwork } from '../../../src/cluster/replicas/replica-network.ts'
 import { createRealEnv, createVirtualEnv, silentLog } from '../../../src/core/base/index.ts'
@@ -132,6 +134,7 @@ describe('the challenge', () => {
     const url = await listen(sockets, (connection) => onMessage(connection, () => {}))
     const [ada, bob] = [await startReplica([]), await startReplica([], { peerAuthToken: 'secret' })]
     await expect(ada.network.dial(url)).rejects.toThrow(/no replica has registered/)
+    expect(await ada.network.dial(url).catch(dialFailure)).toEqual({ code: 'no_credential' })
     const connection = await bob.network.dial(url)
     onMessage(connection, () => {})
     expect(connection.isOpen).toBe(true)

@@ -6,6 +6,7 @@
  * keep the connection open. A fatal frame (an oversized message or broken framing) ends the stream.
  */
 import { createVirtualEnv, type Random } from '../../../src/core/base/index.ts'
+import { WORK_MEMBERS_BYTES } from '../../../src/core/wire/index.ts'
 
 export interface HostileFrame {
   readonly kind: string
@@ -137,7 +138,7 @@ export function createFuzzer(seed: number): { next(): HostileFrame; readonly ran
       if (count % 499 === 0)
         return {
           kind: 'too large',
-          bytes: Buffer.alloc(FUZZ_MESSAGE_BYTES_MAX + 1, 0x20),
+          bytes: Buffer.alloc(FUZZ_MESSAGE_BYTES_MAX + WORK_MEMBERS_BYTES + 1, 0x20),
           fatal: true,
         }
       const made = (random.pick(kinds) as (typeof kinds)[number])()

@@ -11,8 +11,8 @@ import { inside, sample, spoil } from './receivers.ts'
  */
 const WITHOUT_VALUES: Readonly<Record<string, string>> = {
   '': `addSubscription adopt announceMonitoring answerInstead ask askCache attach beforeCall
-    callFollowed callFunction callQueue close createHandler debugManagement debugProblems
-    debugSnapshot debugView debugWork declareQueue diagnosis disconnect endPolls erase
+    callFollowed callFunction callQueue close createHandler debugAlerts debugManagement debugMeters
+    debugProblems debugSnapshot debugView debugWork declareQueue diagnosis disconnect endPolls erase
     explainEndpoints explainPeer explainRoute explainTopic finishWork flushSends handOver job
     listPeers measure open queueNames refresh register relay reloadRouting removeMiddleware repeat
     reportLosses sayGoodbye scope setUp skipCallWait skipDatabaseWait snapshot start stats stop

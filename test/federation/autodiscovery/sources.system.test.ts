@@ -291,7 +291,7 @@ describe('a registration', () => {
     'in %s belongs to one node until that node withdraws it or goes down',
     async (_, open) => {
       const { config } = await opened<Registry>(open)
-      const source = () => openSource({ ...config, registrationTtl: 1 }, sourceIo)
+      const source = (registrationTtl = 600) => openSource({ ...config, registrationTtl }, sourceIo)
       const [first, second] = [source().register?.(own(1)), source().register?.(own(2))]
       expect(await first?.renew(signal)).toBe('ws://127.0.0.1:1')
       expect(await second?.renew(signal)).toBe('ws://127.0.0.1:1')
@@ -303,13 +303,16 @@ describe('a registration', () => {
           server_url,
         ])
       expect(await listed()).toEqual([['shop', 'eu', 'ws://127.0.0.1:1']])
-      // The first node stops renewing the registration.
+      await first?.withdraw(signal)
+      // Only this registration may expire, because a busy machine can delay any step by a second.
+      const expiring = source(1).register?.(own(1))
+      expect(await expiring?.renew(signal)).toBe('ws://127.0.0.1:1')
       await waitUntil(
         'another node has it',
         async () => (await second?.renew(signal)) === 'ws://127.0.0.1:2',
       )
-      expect(await first?.renew(signal)).toBe('ws://127.0.0.1:2')
-      await first?.withdraw(signal)
+      expect(await expiring?.renew(signal)).toBe('ws://127.0.0.1:2')
+      await expiring?.withdraw(signal)
       expect(await listed()).toEqual([['shop', 'eu', 'ws://127.0.0.1:2']])
       await second?.withdraw(signal)
       expect(await listed()).toEqual([])

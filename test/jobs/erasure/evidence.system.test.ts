@@ -31,9 +31,9 @@ async function shownBy({ get }: MonitoredNode): Promise<string> {
 
 const wordsIn = (text: string) => [...ERASED, ...KEPT].filter((word) => text.includes(word))
 
-/** A failure shows the surroundings of each erased word. */
+/** A failure shows the surroundings of each erased word. Base64 has shorter starts by chance. */
 function expectOnlyKept(text: string): void {
-  expect(text.match(/.{0,200}Ada[A-Z].{0,100}/gs)).toBeNull()
+  expect(text.match(/.{0,200}Ada(?:Tag|Nam|Han|Dea|Sub).{0,100}/gs)).toBeNull()
   expect(wordsIn(text)).toEqual(KEPT)
 }
 

@@ -2,6 +2,8 @@ import workerThreads from 'node:worker_threads'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { silentLog } from '../../../src/core/base/index.ts'
 import { describeFunction } from '../../../src/core/rpc/index.ts'
+import { KindRows } from '../../../src/core/telemetry/work/kind-rows.ts'
+import { WorkMeter } from '../../../src/core/telemetry/work/work-meter.ts'
 import { encodeMessage, RPC_CODES, RpcError, retryAfterMs } from '../../../src/core/wire/index.ts'
 import {
   createWorkerPool,
@@ -38,6 +40,17 @@ afterEach(async () => {
 })
 
 describe('a pool of worker threads', () => {
+  it("records a call's wait for a thread, in the place of that for the event loop", async () => {
+    const rows = new KindRows('call')
+    const call = { meter: new WorkMeter(rows, 'fibonacci', {}), waitMs: 5 as number | undefined }
+    await open().run({ module, export: 'fibonacci' }, [3], never, call)
+    expect(rows.take('n0')[0]?.cell).toMatchObject({
+      in_threads: 1,
+      wait: { buckets: [[expect.any(Number), 1]] },
+    })
+    expect(call.waitMs).toBeUndefined()
+  })
+
   it('fails every call when no threads are allowed, and starts none', async () => {
     const pool = open({ threadsMax: 0 })
     const error = await failure(pool, 'fibonacci', 3)

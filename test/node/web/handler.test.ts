@@ -351,7 +351,7 @@ describe('the routes', () => {
       return handler(request).finally(() => callers.push(currentScope()?.site?.label))
     })
     await fetch(`http://${host}/mpreg/status/workflow.import/${run.id}`, { headers: BEARER })
-    expect(callers).toEqual([expect.stringMatching(/^route:/), undefined])
+    expect(callers).toEqual([expect.stringMatching(/^route@[\w.-]+:/), undefined])
   })
 
   it('cannot be created without a check of logins, or with a hook that they never ask', async () => {

@@ -76,9 +76,7 @@ export class MemoryWorkers implements WorkerSource {
     )
   }
 
-  async queues(): ReturnType<WorkerSource['queues']> {
-    return []
-  }
+  queues: WorkerSource['queues'] = async () => []
 
   async evidence(): ReturnType<WorkerSource['evidence']> {
     return []

@@ -464,6 +464,26 @@ describe('the judge of workers', () => {
     },
   )
 
+  it('reads the dead letters up to the same moment, however long the database takes', async () => {
+    const lastDeathRead = async (readSeconds: number) => {
+      const world = new World()
+      await world.call(good, 15)
+      const { read } = world.workers.history
+      world.workers.history.read = (keys) => {
+        world.now += readSeconds
+        return read(keys)
+      }
+      let until: number | undefined
+      world.workers.queues = async (_, ages) => {
+        until = world.now - ages.minSeconds
+        return []
+      }
+      await world.problems()
+      return until
+    }
+    expect([await lastDeathRead(0), await lastDeathRead(1)]).toEqual([START + 10, START + 10])
+  })
+
   it.each(['every minute', 'when work is due'])(
     'finds nothing in a day with late calls and idle hours, if the scheduler calls %s',
     async (rate) => {

@@ -1,9 +1,14 @@
 /** The dashboard of a real node whose application has routes and workflows, and an outage. */
+
 import Fastify from 'fastify'
 import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { callerLabel } from '../../../src/core/base/index.ts'
 import type { Problem, WaitChain } from '../../../src/core/wire/index.ts'
+import { callGraphOf } from '../../../src/node/management/work/call-graph.ts'
+import { systemMapOf } from '../../../src/node/management/work/system-map.ts'
 import { skipBrowser } from '../../support/chromium.ts'
+import { row, timed } from '../../support/judge-bench.ts'
 import type { MonitoredNode } from '../../support/monitored-node.ts'
 import { startManaged } from '../monitoring/job-browser.ts'
 import { looking } from './looking.ts'
@@ -26,6 +31,31 @@ const CHAIN: WaitChain = {
   })),
   summary: 'This work is held up by a transaction of metabase (pid 4211).',
   remedy: 'End that transaction: SELECT pg_terminate_backend(4211)',
+}
+
+const PATH = [
+  { kind: 'route', name: 'POST /checkout', service: 'storefront' },
+  { kind: 'route', name: 'POST /orders', service: 'orders' },
+  { kind: 'route', name: 'GET /stock', service: 'inventory' },
+  { kind: 'dependency', name: 'pg:5432', service: undefined },
+] as const
+
+/** Each route of the path asks the next step, and the orders are also paid for. */
+function graphOfShop() {
+  const cell = timed(50, 40)
+  const rows = PATH.slice(0, -1).flatMap((step, index) => {
+    const [service, caller] = [step.service as string, callerLabel(step)]
+    const before = PATH[index - 1]
+    const asked = before && { caller: callerLabel(before), via: `${service}:80` }
+    const next = PATH[index + 1]?.service
+    return [
+      row('route', step.name, cell, { service, ...asked }),
+      row('dependency', next ? `${next}:80` : 'pg:5432', cell, { service, caller }),
+      ...(service === 'orders' ? [row('dependency', 'pay.test', cell, { service, caller })] : []),
+    ]
+  })
+  const facts = { rows, seconds: 10, stores: new Set(['pg:5432']), instances: [] }
+  return { edges: callGraphOf(rows, 10), map: systemMapOf(facts) }
 }
 
 describe.skipIf(skipBrowser)('the dashboard of an application', () => {
@@ -119,6 +149,42 @@ describe.skipIf(skipBrowser)('the dashboard of an application', () => {
     const page = await at.window.open(model, 'routes')
     await page.locator('main').getByText('The bank is down.').waitFor()
     await page.getByRole('link', { name: /^Routes.*1/ }).waitFor()
+  })
+
+  it('marks the path and the origin of a problem, on its page and on the map', async () => {
+    const model = await at.model({ nodes: 5 }, ({ fabric }) => {
+      const origin = { is: 'work', step: PATH.at(-1) }
+      fabric.problems[0] = { ...fabric.problems[0], path: PATH, origin } as Problem
+      for (const [index, node] of fabric.nodes.entries())
+        fabric.nodes[index] = { ...node, service: PATH[index % 3]?.service ?? null }
+    })
+    const page = await at.window.open(model, `problems/${model.fabric.problems[0]?.id}`)
+    const path = page.locator('.problem-path')
+    await path.locator('.origin', { hasText: 'pg:5432' }).waitFor()
+    expect(await path.getByRole('link').allInnerTexts()).toEqual(PATH.map(({ name }) => name))
+    const route = path.getByRole('link', { name: 'GET /stock' })
+    expect(await route.getAttribute('href')).toContain('service=inventory')
+    const lengths = new Set<string | null>()
+    await page.route('**/work/graph?*', (asked) => {
+      lengths.add(new URL(asked.request().url()).searchParams.get('last'))
+      return asked.fulfill({ json: graphOfShop() })
+    })
+    await page.setViewportSize({ width: 1_300, height: 950 })
+    await page.locator('main').getByRole('link', { name: 'Call map' }).click()
+    const map = page.locator('.system-map')
+    await map.locator('.box.origin', { hasText: 'pg:5432' }).waitFor()
+    const affected = await map.locator('.box.affected a').allInnerTexts()
+    expect(affected).toEqual(['storefront', 'orders', 'inventory'])
+    expect(await map.locator('path.troubled').count()).toBe(3)
+    await map.getByRole('row', { name: /^orders → pay\.test 5/ }).waitFor()
+    const routes = page.locator('.call-map').last()
+    const hidden =
+      "[...document.querySelectorAll('.call-map')].map((map) => map.scrollWidth - map.clientWidth)"
+    await expect.poll(() => page.evaluate(hidden), PATIENCE).toEqual([0, 0])
+    expect([...lengths]).toEqual(['300'])
+    expect(await routes.locator('.box.origin a').allInnerTexts()).toEqual(['pg:5432'])
+    expect(await routes.locator('path.troubled').count()).toBe(5)
+    await expectReadable(page)
   })
 
   it('nests the branches of a run, and names the signals that it waits for', async () => {

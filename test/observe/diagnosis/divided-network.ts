@@ -11,9 +11,13 @@ export interface DividedNetwork {
   /**
    * Opens a proxy port that forwards to `port`, and returns it.
    * @param side The side of the node that listens on `port`.
+   * @param sideIn Reads the client's side from its first bytes. Looking up its process instead
+   *   takes too long if there are many connections.
    */
-  wayTo(port: number, side: string): Promise<number>
+  wayTo(port: number, side: string, sideIn?: (head: string) => string | undefined): Promise<number>
   cut(): void
+  /** From now on, delays the traffic between these two sides by `ms` in each direction. */
+  delay(one: string, other: string, ms: number): void
   /** Heals the partition. Connections that crossed it are closed, and new connections succeed. */
   mend(): void
   close(): Promise<void>
@@ -21,6 +25,7 @@ export interface DividedNetwork {
 
 interface Crossing {
   readonly ends: readonly [Socket, Socket]
+  readonly sides: readonly [string, string]
 }
 
 /** @param sideOf Returns the side of the partition to which a process belongs. */
@@ -29,13 +34,17 @@ export function createDividedNetwork(sideOf: (pid: number) => string | undefined
   const open = new Set<Socket>()
   const crossings = new Set<Crossing>()
   let isCut = false
+  let slow: { readonly sides: readonly string[]; readonly ms: number } | undefined
 
   function keep(socket: Socket, other: Socket): void {
     open.add(socket)
     socket.on('error', () => {})
     socket.on('close', () => {
       open.delete(socket)
-      if (!isCut) other.destroy()
+      if (isCut) return
+      // The end must not overtake the delayed bytes.
+      if (slow === undefined) other.destroy()
+      else setTimeout(() => other.destroySoon(), slow.ms)
     })
   }
 
@@ -46,20 +55,40 @@ export function createDividedNetwork(sideOf: (pid: number) => string | undefined
     for (const end of ends) end.pause()
   }
 
+  function slowDown(crossing: Crossing): boolean {
+    if (!slow?.sides.every((side) => crossing.sides.includes(side))) return false
+    const { ms } = slow
+    hold(crossing)
+    const [one, other] = crossing.ends
+    one.on('data', (bytes) => setTimeout(() => other.write(bytes), ms)).resume()
+    other.on('data', (bytes) => setTimeout(() => one.write(bytes), ms)).resume()
+    return true
+  }
+
+  function join(ends: Crossing['ends'], from: string | undefined, to: string): void {
+    const [incoming, outgoing] = ends
+    if (from !== undefined && from !== to) {
+      const crossing: Crossing = { ends, sides: [from, to] }
+      crossings.add(crossing)
+      incoming.once('close', () => crossings.delete(crossing))
+      if (isCut || slowDown(crossing)) return
+    }
+    incoming.pipe(outgoing).pipe(incoming)
+  }
+
   return {
-    async wayTo(port, side) {
-      const server = createServer((incoming) => {
-        const outgoing = connect(port, '127.0.0.1')
+    async wayTo(port, side, sideIn) {
+      const server = createServer({ noDelay: true }, (incoming) => {
+        const outgoing = connect({ port, host: '127.0.0.1', noDelay: true })
         keep(incoming, outgoing)
         keep(outgoing, incoming)
-        const from = sideBehind(incoming.remotePort ?? 0, sideOf)
-        if (from !== undefined && from !== side) {
-          const crossing: Crossing = { ends: [incoming, outgoing] }
-          crossings.add(crossing)
-          incoming.once('close', () => crossings.delete(crossing))
-          if (isCut) return
-        }
-        incoming.pipe(outgoing).pipe(incoming)
+        const ends = [incoming, outgoing] as const
+        if (sideIn === undefined)
+          return join(ends, sideBehind(incoming.remotePort ?? 0, sideOf), side)
+        incoming.once('data', (head) => {
+          incoming.pause().unshift(head)
+          join(ends, sideIn(String(head)), side)
+        })
       })
       servers.push(server)
       await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
@@ -68,6 +97,10 @@ export function createDividedNetwork(sideOf: (pid: number) => string | undefined
     cut() {
       isCut = true
       for (const crossing of crossings) hold(crossing)
+    },
+    delay(one, other, ms) {
+      slow = { sides: [one, other], ms }
+      for (const crossing of crossings) slowDown(crossing)
     },
     mend() {
       isCut = false

@@ -32,15 +32,8 @@ import { parseArgs } from 'node:util'
 import { complaintsOf, tableOf, timelineOf } from './report.ts'
 import { runSeed, type SeedOptions } from './run-seed.ts'
 import { type SeedScore, scoreOf } from './score.ts'
-import { type Answer, runSeeds } from './seed-processes.ts'
+import { type Answer, runSeeds, seedsIn } from './seed-processes.ts'
 import { KINDS } from './truth.ts'
-
-function seedsIn(text: string): number[] {
-  return text.split(',').flatMap((part) => {
-    const [first = Number.NaN, last = first] = part.split('-').map(Number)
-    return Array.from({ length: last - first + 1 }, (_, i) => first + i)
-  })
-}
 
 function scoresOf(answers: readonly Answer[]): SeedScore[] {
   return answers

@@ -23,8 +23,14 @@ export function tableOf(scores: readonly SeedScore[]): string {
     return faults.length === 0 ? [] : [rowOf(kind, faults, alone)]
   })
   const all = scores.flatMap(({ faults }) => faults)
-  const table = [COLUMNS, ...rows, rowOf('all', all, scores)]
-  const widths = COLUMNS.map((_, i) => Math.max(...table.map((row) => row[i]?.length ?? 0)))
+  return alignedTable([COLUMNS, ...rows, rowOf('all', all, scores)])
+}
+
+/** Aligns the first column to the left, and the others to the right. */
+export function alignedTable(table: readonly (readonly string[])[]): string {
+  const widths = (table[0] ?? []).map((_, i) =>
+    Math.max(...table.map((row) => row[i]?.length ?? 0)),
+  )
   return table
     .map((row) =>
       row

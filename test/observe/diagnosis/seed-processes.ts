@@ -19,6 +19,14 @@ const AS_MPREG = {
   env: { ...process.env, NODE_COMPILE_CACHE: join(ROOT, 'node_modules/.cache/compile') },
 }
 
+/** Reads a list of seeds such as `1-40,77`. */
+export function seedsIn(text: string): number[] {
+  return text.split(',').flatMap((part) => {
+    const [first = Number.NaN, last = first] = part.split('-').map(Number)
+    return Array.from({ length: last - first + 1 }, (_, i) => first + i)
+  })
+}
+
 /** @param onAnswer Called with each result as it arrives. */
 export async function runSeeds(
   all: readonly SeedOptions[],

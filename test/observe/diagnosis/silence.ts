@@ -5,9 +5,9 @@
  *     node test/observe/diagnosis/silence.ts --seeds 5 --hours 200
  */
 import { parseArgs } from 'node:util'
-import { findingsAbout } from '../../../src/observe/diagnosis/detectors/degradation-findings.ts'
+import { findingsAbout } from '../../../src/observe/diagnosis/causes/degradation-findings.ts'
+import { rootCauses } from '../../../src/observe/diagnosis/causes/root-causes.ts'
 import { WorkJudge } from '../../../src/observe/diagnosis/detectors/work-judge.ts'
-import { rootCauses } from '../../../src/observe/diagnosis/doctor/root-causes.ts'
 import { findingId } from '../../../src/observe/diagnosis/problems/problem-id.ts'
 import { HealthyTraffic } from './healthy-traffic.ts'
 

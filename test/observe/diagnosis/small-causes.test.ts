@@ -5,7 +5,6 @@
 import { describe, expect, it } from 'vitest'
 import { raftDoctor } from '../../../src/coordination/server/doctor.ts'
 import {
-  causesAmong,
   type Examination,
   type Finding,
   faults,
@@ -27,9 +26,11 @@ import {
 import { blockedRunRules } from '../../../src/jobs/server/diagnosis/blocked-runs.ts'
 import { queueRules } from '../../../src/jobs/server/diagnosis/doctor-rules.ts'
 import { limitPaused } from '../../../src/jobs/server/diagnosis/limit-doctor.ts'
-import { findingsAbout } from '../../../src/observe/diagnosis/detectors/degradation-findings.ts'
+import { findingsAbout } from '../../../src/observe/diagnosis/causes/degradation-findings.ts'
+import { causesAmong } from '../../../src/observe/diagnosis/causes/finding-walk.ts'
+import { slowNodes } from '../../../src/observe/diagnosis/causes/slow-nodes.ts'
+import { pathFrom } from '../../../src/observe/diagnosis/causes/walk.ts'
 import { findingOfShortage } from '../../../src/observe/diagnosis/detectors/shortage-finding.ts'
-import { slowNodes } from '../../../src/observe/diagnosis/detectors/slow-nodes.ts'
 import {
   failingFunctions,
   hangingFunctions,
@@ -483,12 +484,9 @@ function isLinked({ isAfterDeploy, link, rows, ruled = [] }: Pair): boolean {
   const [cause, effect] = link.map((start) => {
     const key = all.keys().find((one) => one.replace('\n', ' ').startsWith(start))
     expect(key, `${start} among ${JSON.stringify([...all.keys()])}`).toBeDefined()
-    return key
-  })
-  const causeOf = causesAmong(all)
-  let reached = effect
-  while (reached !== undefined && reached !== cause) reached = causeOf.get(reached)
-  return reached === cause
+    return all.get(key as string)
+  }) as [Finding, Finding]
+  return pathFrom(effect, causesAmong(all.values())).includes(cause)
 }
 
 describe.each(Object.entries(PAIRS))('%s', (_, pair) => {

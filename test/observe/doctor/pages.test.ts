@@ -17,7 +17,7 @@ const commands = [
   ...new Set(
     [
       'operate/operations.md',
-      'reference/problems.md',
+      'reference/questions.md',
       'operate/monitoring.md',
       'operate/alerts.md',
       'reference/alerts.md',

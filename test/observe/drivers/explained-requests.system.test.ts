@@ -101,7 +101,9 @@ describe.skipIf(lacksServers)('a request of a driver', { timeout: 120_000 }, () 
     const url = `http://${host}:${Object(server.address()).port}/report`
     await Promise.all(Array.from({ length: 10 }, () => fetch(url)))
     const series = () => ask(`/work/series?kind=route&name=${encodeURIComponent('GET /report')}`)
-    const example = async () => /"([0-9A-Z]{26})"/.exec(JSON.stringify(await series()))?.[1]
+    // A request from a watched process has the id that its caller has given it.
+    const example = async () =>
+      /"([0-9A-Z]{26}|[0-9a-f]{16})"/.exec(JSON.stringify(await series()))?.[1]
     const id = await vi.waitUntil(example, { timeout: 60_000, interval: 500 })
     expect(marksOf(requestsIn(await spansOf(id)), /^SELECT pg_am$/)).toEqual(['slow'])
   })

@@ -59,7 +59,8 @@ export async function startServers() {
   return { urls, stop }
 }
 
-async function serve(program: string, readyLine: string, args: readonly string[]) {
+/** Starts a program, waits for a line of its output, and returns the function that kills it. */
+export async function serve(program: string, readyLine: string, args: readonly string[]) {
   const server = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] })
   const exited = once(server, 'exit')
   let output = ''

@@ -43,6 +43,7 @@ it.runIf(isPostgresNeeded).concurrent(
     for (const name of ['a', 'b']) {
       const node = await createNode({
         name,
+        service: 'billing',
         host: '127.0.0.1',
         port: 0,
         databaseUrl: app,
@@ -91,9 +92,12 @@ it.runIf(isPostgresNeeded).concurrent(
     const level = Math.max(...together.map((row) => row.level ?? 0))
     expect(together).toContainEqual(has({ level, limit: 17 }))
     const locks = () => intervals.flatMap(({ rows }) => rows.map(({ labels }) => labels))
-    await expect
-      .poll(locks, PATIENCE)
-      .toContainEqual({ operation: 'open', node: 'b', reason: 'its holder cron-a' })
+    await expect.poll(locks, PATIENCE).toContainEqual({
+      operation: 'open',
+      node: 'b',
+      service: 'billing',
+      reason: 'its holder cron-a',
+    })
     const limits = rows('connections').filter(({ limit }) => limit)
     expect(new Set(limits.map(({ start }) => start)).size).toBe(limits.length)
   },

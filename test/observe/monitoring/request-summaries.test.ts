@@ -35,11 +35,15 @@ async function traceOfImport() {
 
 it('names the requests of a trace, and counts repeated ones beyond the listed steps', async () => {
   const { host, spans } = await traceOfImport()
-  expect(spans.slice(1).map(({ name }) => name)).toEqual(Array(50).fill(host))
+  expect(spans.filter(({ depth }) => depth === 1).map(({ name }) => name)).toEqual(
+    Array(50).fill(host),
+  )
   expect(traceRows(spans)).toMatchObject([
     { name: 'handle imports' },
     { summary: 'POST', answer: 'HTTP 200' },
+    { depth: 2 },
     { summary: 'GET', answer: 'HTTP 200', repeats: { count: 60 } },
+    { name: 'GET /', depth: 2 },
     { summary: 'DELETE', error: 'HTTP 503', depth: 1 },
   ])
   expect(waterfallText(spans)).toContain(`60 × GET (${host}, HTTP 200, longest `)

@@ -18,8 +18,15 @@ import { collectRows, observedTable } from '../../support/observed-table.ts'
 
 type Body = AsyncIterable<unknown>
 
+/** `fetch` cancels a body that is not being read once its response has been garbage collected. */
+const responses = new WeakMap<Body, Response>()
+
 const CLIENTS = {
-  fetch: async (url, signal) => (await fetch(url, { signal })).body as Body,
+  async fetch(url, signal) {
+    const response = await fetch(url, { signal })
+    responses.set(response.body as Body, response)
+    return response.body as Body
+  },
   async http(url, signal) {
     const request = get(url, { signal }).on('error', () => {})
     const [response] = (await once(request, 'response')) as [IncomingMessage]

@@ -37,7 +37,7 @@ import { collectRows, observedTable } from '../../support/observed-table.ts'
 import { reachableBytes } from '../../support/reachable-bytes.ts'
 
 async function start(settings: SettingsInput = {}) {
-  const monitored = await startMonitored({ release: 'r1', ...settings })
+  const monitored = await startMonitored({ release: 'r1', service: 'shop', ...settings })
   const { node } = monitored
   onTestFinished(() => node.stop())
   const rows = collectRows(node)
@@ -153,7 +153,7 @@ describe.each(Object.entries(FRAMEWORKS))('a route of %s', (_name, create) => {
     const { rows, url } = await startShop()
     await ask(url, '/shops/a/orders/1', '/shops/b/orders/2', '/shops/c/orders/3')
     const linked = [...rows('dependency'), ...rows('call')]
-      .filter(({ caller }) => caller === `route:${NAME}`)
+      .filter(({ caller }) => caller === `route@shop:${NAME}`)
       .map(({ count, name }) => [name, count])
     expect(Object.fromEntries(linked)).toEqual({
       sessions: expect.toBeOneOf([2, 3]),
@@ -486,7 +486,7 @@ describe('a server without a framework', () => {
       await fetch(`${url}/orders`, { method: 'POST', body: readable, duplex: 'half' })
     }
     const callers = rows('dependency').flatMap(({ caller }) => caller ?? [])
-    expect(callers).toEqual(['route:(other paths)', 'route:POST /orders'])
+    expect(callers).toEqual(['route@shop:(other paths)', 'route@shop:POST /orders'])
   })
 
   it('takes at most 20 MB for 100,000 different paths', async () => {

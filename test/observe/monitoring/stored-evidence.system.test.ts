@@ -103,9 +103,9 @@ it.runIf(isPostgresNeeded)(
         "SELECT value FROM mpreg.pair WHERE namespace LIKE '%evidence.%'",
       ]).toString()
     const [reader, killed, crashed] = await Promise.all([
-      startNode({ databaseUrl, name: 'reader', monitoringReadToken: OTHER_TOKEN }),
-      startNode({ databaseUrl, name: 'killed' }),
-      startNode({ databaseUrl, name: 'crashed' }, { isPreloaded: true }),
+      startNode({ databaseUrl, service: 'shop', name: 'reader', monitoringReadToken: OTHER_TOKEN }),
+      startNode({ databaseUrl, service: 'shop', name: 'killed' }),
+      startNode({ databaseUrl, service: 'shop', name: 'crashed' }, { isPreloaded: true }),
     ])
     const id = await killed.call('charge')
     await vi.waitFor(() => expect(stored()).toContain(id), PATIENT)

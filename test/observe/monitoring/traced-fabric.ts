@@ -40,11 +40,12 @@ export async function startTracedFabric(options: {
   /** With two clusters, the nodes with odd numbers form the second one. */
   readonly clusters?: 1 | 2
   readonly settings?: (index: number) => SettingsInput
+  readonly client?: { readonly callGraph: boolean }
 }) {
   const { clusters = 1, nodes } = options
   const started = vi.spyOn(NodeMonitoring.prototype, 'start')
   const fabric = await createFabric<Client>(
-    { connect: connectWith },
+    { connect: (dial, given) => connectWith(dial, { ...given, ...options.client }) },
     {
       nodes,
       seed: 1,
@@ -84,14 +85,16 @@ export async function startTracedFabric(options: {
   const clients: Client[] = []
   for (let index = 0; index < nodes; index++) clients.push(await fabric.client(index))
 
-  function views(index: number): TraceViews {
+  function management(index: number): NodeMonitoring['managementViews'] {
     const monitors = started.mock.contexts as NodeMonitoring[]
     const found = monitors.findLast((one) => one.views().identity().name === `n${index}`)
-    return found?.managementViews.traces as TraceViews
+    return (found as NodeMonitoring).managementViews
   }
+  const views = (index: number) => management(index).traces as TraceViews
   return {
     fabric,
     logged,
+    management,
     views,
     client: (index: number) => clients[index] as Client,
     /** Resolves with the error of the call, if it has one. */

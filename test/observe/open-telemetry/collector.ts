@@ -8,6 +8,7 @@ import { gunzipSync } from 'node:zlib'
 export interface CollectedSpan {
   readonly id: string
   readonly traceId: string
+  readonly parentId: string | undefined
   readonly name: string
   /** Its attributes and, for OTLP, the name of its tracer, as JSON. */
   readonly details: string
@@ -43,8 +44,10 @@ export class Collector implements AsyncDisposable {
   #readOtlp(text: string): void {
     for (const { scopeSpans } of JSON.parse(text).resourceSpans)
       for (const { scope, spans } of scopeSpans)
-        for (const { attributes, name, spanId: id, traceId } of spans)
-          this.spans.push({ id, traceId, name, details: JSON.stringify([scope.name, attributes]) })
+        for (const { attributes, name, parentSpanId: parentId, spanId: id, traceId } of spans) {
+          const details = JSON.stringify([scope.name, attributes])
+          this.spans.push({ id, traceId, parentId, name, details })
+        }
   }
 
   /** An envelope has a header, and then a header and a body for each item, each on one line. */
@@ -55,8 +58,8 @@ export class Collector implements AsyncDisposable {
       if (type === 'event')
         this.errors.push({ message: body.exception.values.at(-1).value, tags: body.tags })
       for (const span of type === 'span' ? body.items : []) {
-        const { attributes, name, span_id: id, trace_id: traceId } = span
-        this.spans.push({ id, traceId, name, details: JSON.stringify(attributes) })
+        const { attributes, name, parent_span_id: parentId, span_id: id, trace_id: traceId } = span
+        this.spans.push({ id, traceId, parentId, name, details: JSON.stringify(attributes) })
       }
     }
   }

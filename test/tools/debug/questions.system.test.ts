@@ -1,5 +1,5 @@
 /**
- * Checks that each question in docs/reference/problems.md is answered by its command, exactly as
+ * Checks that each question in docs/reference/questions.md is answered by its command, exactly as
  * written there, in a fabric of three nodes and two clusters.
  */
 import { readFileSync } from 'node:fs'
@@ -71,7 +71,7 @@ const answers: Readonly<Record<string, () => readonly (string | RegExp)[]>> = {
   'Can I take a node out safely?': () => ['shop is drained', 'shop takes work.'],
 }
 
-const page = readFileSync(path.join(root, 'docs/reference/problems.md'), 'utf8')
+const page = readFileSync(path.join(root, 'docs/reference/questions.md'), 'utf8')
 const rows = [...page.matchAll(/^\| ([^|]+\?) \| (.+) \|$/gm)].map(
   ([, question = '', cell = '']) => ({
     question,

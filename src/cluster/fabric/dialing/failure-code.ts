@@ -7,7 +7,7 @@ import { AccessDeniedError } from '../../../core/transport/index.ts'
 import { isCredentialRefusal } from '../../../core/wire/index.ts'
 import { DialRefused } from '../peers/dial-refused.ts'
 
-const SYSTEM_CODES: ReadonlyMap<unknown, DialFailure['code']> = new Map([
+const CODES: ReadonlyMap<unknown, DialFailure['code']> = new Map([
   ['ECONNREFUSED', 'refused'],
   ['ECONNRESET', 'refused'],
   ['ETIMEDOUT', 'unanswered'],
@@ -16,6 +16,7 @@ const SYSTEM_CODES: ReadonlyMap<unknown, DialFailure['code']> = new Map([
   ['ENETUNREACH', 'unanswered'],
   ['EMFILE', 'no_descriptors'],
   ['ENFILE', 'no_descriptors'],
+  ['NO_CREDENTIAL', 'no_credential'],
 ])
 
 /** Returns undefined if the error is inconclusive. */
@@ -30,6 +31,6 @@ export function dialFailure(error: unknown): DialFailure | undefined {
     return error.status === 401 ? { code: 'credential' } : undefined
   if ('tlsCode' in error) return { code: 'certificate', tls_code: String(error.tlsCode) }
   if ('wasAccepted' in error) return { code: error.wasAccepted ? 'silent' : 'unanswered' }
-  const code = SYSTEM_CODES.get(memberAt(error, 'code'))
+  const code = CODES.get(memberAt(error, 'code'))
   return code === undefined ? dialFailure(error.cause) : { code }
 }

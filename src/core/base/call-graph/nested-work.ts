@@ -1,4 +1,5 @@
 /** The calls and sends that one run of a function or handler has made, and the time they took. */
+import type { Attempts } from './attempts.ts'
 
 /** One nested call or send, as its caller saw it. It travels and is served in this form. */
 export interface NestedStep {
@@ -67,6 +68,8 @@ export class NestedWork {
   readonly steps: NestedStep[] = []
   /** The records of the steps that have failed. They learn if the run succeeds all the same. */
   failures: { tolerated(): void }[] | undefined
+  /** Whatever records the run's requests creates it, so that browsers need not load its code. */
+  attempts: Attempts | undefined
   #parts: NestedStep[] | undefined
   #openCount = 0
   #openSinceMs = 0

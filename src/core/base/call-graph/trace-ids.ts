@@ -11,7 +11,9 @@ const TRACE_ID = /^[\da-f]{32}$/
 export const TRACE_ID_PREFIX = /^[\da-f]{8,32}$/
 /** A ULID or a trace id, which needs no escaping in a frame. */
 const PORTABLE = /^\w{26,32}$/
-const TRACEPARENT = /^[\da-f]{2}-((?!0{32})[\da-f]{32})-/
+/** Version 00 has exactly four fields, and later versions may have more, up to 128 characters. */
+const TRACEPARENT =
+  /^(?!ff|00.{54})[\da-f]{2}-((?!0{32})[\da-f]{32})-(?!0{16})[\da-f]{16}-[\da-f]{2}(-[\w.~-]{0,72})?$/
 /** A shorter id of a request may be a counter, which other clients use too. */
 export const UNIQUE_ID_CHARACTERS_MIN = 26
 
@@ -26,23 +28,28 @@ export function isNotExported(tracestate: unknown): boolean {
 }
 
 export function isTraceId(text: string): boolean {
-  return TRACE_ID.test(text)
+  return text.length === 32 && TRACE_ID.test(text)
 }
+
+/** The characters of the id that is being computed. */
+const digits: number[] = []
 
 /** Returns the W3C trace id of a trace key. The result must be the same in all releases. */
 export function traceIdOf(key: string): string {
   if (isTraceId(key)) return key
+  let written = 0
   // Each quarter is FNV-1a with a shift and its own multiplier. Two more rounds mix the key's end.
-  return [0x9e3779b1, 0x85ebca77, 0xc2b2ae3d, 0x27d4eb2f]
-    .map((multiplier) => {
-      let lane = multiplier
-      for (let at = 0; at < key.length + 2; at++) {
-        lane = Math.imul(lane ^ key.charCodeAt(at), multiplier)
-        lane ^= lane >>> 15
-      }
-      return (lane >>> 0).toString(16).padStart(8, '0')
-    })
-    .join('')
+  for (const multiplier of [0x9e3779b1, 0x85ebca77, 0xc2b2ae3d, 0x27d4eb2f]) {
+    let lane = multiplier | 0
+    for (let at = 0; at < key.length + 2; at++) {
+      lane = Math.imul(lane ^ (at < key.length ? key.charCodeAt(at) : 0), multiplier)
+      lane ^= lane >>> 15
+    }
+    // Each outgoing request needs an id, and `toString(16)` would take most of the time.
+    for (let shift = 28; shift >= 0; shift -= 4)
+      digits[written++] = '0123456789abcdef'.charCodeAt((lane >>> shift) & 15)
+  }
+  return String.fromCharCode(...digits)
 }
 
 /** Returns a key of the same trace that is short, and that can be sent as it is. */
@@ -50,7 +57,7 @@ export function portableTraceKey(key: string): string {
   return PORTABLE.test(key) ? key : traceIdOf(key)
 }
 
-/** Returns the trace id in a `traceparent` header, or undefined if it has none. */
+/** Returns the trace id in a `traceparent` header, or undefined if the header is invalid. */
 export function traceIdIn(traceparent: unknown): string | undefined {
   return typeof traceparent === 'string' ? TRACEPARENT.exec(traceparent)?.[1] : undefined
 }

@@ -49,6 +49,10 @@ export interface WorkScope {
   readonly traceKey?: string | undefined
   /** How many messages in a row have led to the one that is handled. See trace-chains.ts. */
   readonly traceDepth?: number | undefined
+  /** The `traceparent` of a served request, if MPREG has added it at the caller. */
+  readonly addedTraceparent?: string | undefined
+  /** Set if the client of a served request has said that its trace is not sampled. */
+  readonly isUnsampled?: boolean
   /** The message, job or run of a workflow that is being handled. */
   readonly job?: AwaitedJob | undefined
   /** It is set while the run is open. Timers that outlive the run are not linked to it. */
@@ -134,6 +138,7 @@ export function enterScope(scope: WorkScope): void {
 }
 
 export function closeScope(scope: WorkScope, hasSucceeded = false): void {
+  scope.nested?.attempts?.close(scope)
   if (hasSucceeded && scope.nested?.failures !== undefined)
     for (const failure of scope.nested.failures.splice(0)) failure.tolerated()
   scope.site = undefined

@@ -28,6 +28,13 @@ export const PATCHES = {
     also: 'It listens to the channels of undici and `node:http`, and wraps `emit` of each outgoing request.',
     without: 'Requests with `fetch` and `node:http` are not measured.',
   },
+  'trace-headers': {
+    group: 'dependencies',
+    replaces: [],
+    also: 'It is a part of `http-client`. It wraps the method with which each HTTP connection writes, and adds [two headers](tracing.md#across-http) to the requests for hosts inside the system.',
+    without:
+      'Requests are sent as they are, so a trace ends at each one, and the service that answers does not know its caller.',
+  },
   'module-loading': {
     group: 'dependencies',
     replaces: [],
@@ -83,7 +90,7 @@ export const PATCHES = {
     replaces: ['net.Socket.prototype.connect', 'tls.TLSSocket.prototype._start'],
     also: 'It wraps the methods with which each socket of an unknown protocol reads and writes.',
     without:
-      '[Other sockets](measurements.md#other-sockets) are not measured, and no request shows the phases of its connection.',
+      '[Other sockets](dependencies.md#other-sockets) are not measured, and no request shows the phases of its connection.',
   },
   dns: {
     group: 'dependencies',
@@ -99,7 +106,7 @@ export const PATCHES = {
     group: 'dependencies',
     replaces: ["process.binding('spawn_sync').spawn"],
     also: 'It listens to the channel of `spawn`, and wraps `emit` of each child that work starts.',
-    without: '[Child processes](measurements.md#child-processes) are not measured.',
+    without: '[Child processes](dependencies.md#child-processes) are not measured.',
   },
   opentelemetry: {
     group: 'dependencies',

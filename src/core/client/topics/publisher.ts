@@ -21,7 +21,7 @@ import {
 import { checkName } from '../check-options.ts'
 import { OperationRefusedError } from '../errors.ts'
 import { type MessageHeaders, presentHeaders } from '../headers.ts'
-import { endedWith, publishSpan, traceHeaders } from '../traced-call.ts'
+import { endedWith, publishSpan, traceHeaders, withKeptTrace } from '../traced-call.ts'
 
 /**
  * The identity of a message, which stays the same when the message is published again or through
@@ -123,7 +123,8 @@ export class Publisher {
     try {
       checkName('a topic', topic)
       const span = publishSpan(this.#tracer, topic)
-      const all = span === undefined ? headers : { ...traceHeaders(span.context), ...headers }
+      const all =
+        span === undefined ? withKeptTrace(headers) : { ...traceHeaders(span.context), ...headers }
       const publication = new Publication(topic, payload, all, identity)
       this.#add(publication)
       return endedWith(span, publication.outcome.promise)

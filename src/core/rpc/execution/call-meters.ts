@@ -3,10 +3,18 @@
  * node that runs a call has no table, the node that forwarded the call records it.
  */
 
-import { callerLabel, closeScope, type Env, runInScope, WorkSite } from '../../base/index.ts'
+import {
+  callerLabel,
+  closeScope,
+  type Env,
+  recordCalls,
+  runInScope,
+  WorkSite,
+} from '../../base/index.ts'
 import {
   AdmissionMeters,
   EXAMPLE_MS_MIN,
+  SenderDelay,
   type WorkOrigin,
   type WorkSeries,
   type WorkTable,
@@ -28,6 +36,7 @@ import { knownIdentity } from '../forwarding/remote-caller.ts'
 import { NotAuthorized } from '../functions/authorize.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 import { CallExamples } from './call-examples.ts'
+import { CallerEnds } from './caller-ends.ts'
 import { FailedElsewhere } from './failed-elsewhere.ts'
 
 export interface CallMetersOptions {
@@ -44,6 +53,14 @@ export interface CallMetersOptions {
   isMeasured(fun: string): boolean
 }
 
+/** When other work has sent a request. */
+export interface Sending {
+  /** Unix seconds, by the clock of the sender. */
+  readonly at: number
+  /** The requests with the same object here share that clock and their way. */
+  readonly sender: object
+}
+
 interface MeasuredFunction {
   readonly series: WorkSeries
   readonly site: WorkSite | undefined
@@ -55,6 +72,7 @@ const VERSIONS_MAX = 1_000
 export class CallMeters {
   readonly examples: CallExamples
   readonly admissions: AdmissionMeters
+  readonly callerEnds: CallerEnds
   readonly #table: WorkTable
   readonly #options: CallMetersOptions
   readonly #requests: WorkSeries
@@ -63,6 +81,7 @@ export class CallMeters {
   readonly #versions = new Map<string, WorkSeries>()
   /** Null for a function that is not measured. */
   readonly #functions = new WeakMap<RegisteredFunction, MeasuredFunction | null>()
+  readonly #senders = new WeakMap<object, SenderDelay>()
   #hasTable: (nodeId: string) => boolean = () => true
 
   constructor(table: WorkTable, options: CallMetersOptions) {
@@ -75,6 +94,13 @@ export class CallMeters {
       options.release,
     )
     this.admissions = new AdmissionMeters(table, options.release)
+    this.callerEnds = new CallerEnds(table, {
+      release: options.release,
+      isMeasured: options.isMeasured,
+      now: options.env.clock.monotonic,
+      failureText: (error) => this.#withCode(failureText(error), error),
+    })
+    recordCalls(options.env, this.callerEnds)
     this.#requests = table.series('call', { operation: 'request', release: undefined })
     this.#forwards = table.series('call', { operation: 'forward', release: undefined })
   }
@@ -96,6 +122,14 @@ export class CallMeters {
     if (caller.connectionId === '') return this.#options.ownOrigin()
     const program = caller.program ?? knownIdentity(caller) ?? caller.remote.replace(/:\d+$/, '')
     return this.#table.origins.of({ program })
+  }
+
+  /** Returns how long a request that starts now has waited for the event loop. */
+  waitOf({ at, sender }: Sending): number {
+    const delayMs = 1000 * (this.#options.env.clock.wall() - at)
+    return this.#senders
+      .getOrInsertComputed(sender, () => new SenderDelay())
+      .waitOf(delayMs, this.#table.busyLoop.ms())
   }
 
   /** Runs a function of this node. {@link ended} must follow, whatever the outcome. */
@@ -128,6 +162,7 @@ export class CallMeters {
     if (error === undefined) meter?.done(totalMs, nestedMs, bytes)
     else if (error instanceof NotAuthorized) this.lost(fun, origin, 'refused', error)
     else meter?.failed(failure, totalMs, nestedMs)
+    if (call.waitMs !== undefined && forwardedTo === undefined) meter?.waited(call.waitMs)
     this.#keep(call, totalMs, nowMs, error, failure, bytes)
     call.meter = undefined
     call.forwardedTo = undefined
@@ -176,7 +211,7 @@ export class CallMeters {
           errorLine(error instanceof RpcError ? error : innermostCause(error)),
           error,
         ),
-        because: calledFunction(error),
+        because: calledFunction(error) ?? this.callerEnds.awaited.get(Object(error)),
         at: clock.wall(),
         atMs: clock.monotonic(),
       })

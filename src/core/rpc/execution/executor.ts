@@ -39,7 +39,13 @@ import { GraphRun } from './graph-run.ts'
 import type { Reporter } from './partial-results.ts'
 import { createRequestTimes } from './request-times.ts'
 import { isTracked, type OpenCall, type RequestRun, type RunHost } from './run.ts'
-import { type RequestSource, type RunDeps, type RunOptions, traceKeyOfRequest } from './run-deps.ts'
+import {
+  type RequestSource,
+  type Respond,
+  type RunDeps,
+  type RunOptions,
+  traceKeyOfRequest,
+} from './run-deps.ts'
 import { type CommandOutcome, CommandRun, SingleRun } from './single-run.ts'
 
 /** The longest time that a caller can allow a stream or a wait: 24 days, which one timer spans. */
@@ -102,12 +108,7 @@ export class Executor {
   }
 
   /** @param parent The span of the function of this node that makes the request, if it has one. */
-  execute(
-    request: RpcRequest,
-    source: RequestSource,
-    respond: (text: string) => void,
-    parent?: TraceSpan,
-  ): void {
+  execute(request: RpcRequest, source: RequestSource, respond: Respond, parent?: TraceSpan): void {
     if (!this.#accepts(request, source, respond)) return
     const { observer } = this.#deps
     const { deadlineMs } = this.#options

@@ -13,8 +13,17 @@ export function resultIn(answer: string, command: string, raises = true): unknow
     r: Record<string, unknown> | null
     error: RpcErrorObject | null
   }
-  const result = r?.[command]
-  const failure = error ?? (raises ? remoteFailure(result) : undefined)
+  if (error !== null && error !== undefined) throw markAnswered(answeredError(error))
+  return checked(r?.[command], raises)
+}
+
+/** Like {@link resultIn}, for the text of the result alone, which is much quicker to parse. */
+export function resultOf(resultText: string, raises: boolean): unknown {
+  return checked(parseJson(resultText), raises)
+}
+
+function checked(result: unknown, raises: boolean): unknown {
+  const failure = raises ? remoteFailure(result) : undefined
   if (failure !== undefined) throw markAnswered(answeredError(failure))
   return result
 }

@@ -1,14 +1,26 @@
 /** What a run is given by its node, and what it reports back. */
 
-import { type Env, type LinkedList, traceIdIn, UNIQUE_ID_CHARACTERS_MIN } from '../../base/index.ts'
+import {
+  type CallerEnd,
+  type Env,
+  type LinkedList,
+  traceIdIn,
+  UNIQUE_ID_CHARACTERS_MIN,
+} from '../../base/index.ts'
 import type { WorkOrigin } from '../../telemetry/index.ts'
 import type { Command, RpcRequest } from '../../wire/index.ts'
 import type { Caller } from '../call.ts'
 import type { RemotePlacement } from '../forwarding/command-targets.ts'
 import type { RequestOutline } from './call-examples.ts'
-import type { CallMeters } from './call-meters.ts'
+import type { CallMeters, Sending } from './call-meters.ts'
 import type { ErrorAnswers } from './error-answers.ts'
 import type { CallMiddleware } from './middleware.ts'
+
+/**
+ * Receives the answer to a request.
+ * @param resultText The part of it that is the result of a single command, if that is at hand.
+ */
+export type Respond = (text: string, resultText?: string) => void
 
 /** The requests of one connection. */
 export interface RequestSource {
@@ -22,6 +34,10 @@ export interface RequestSource {
   readonly origin?: WorkOrigin | undefined
   /** The trace of the work inside which the present request is made. */
   readonly traceKey?: string | undefined
+  /** It is set if other work has sent the present request from another process. */
+  readonly sending?: Sending | undefined
+  /** It is set if work of this node makes the present request. */
+  readonly callerEnd?: CallerEnd | undefined
   /** Called when a request is refused because `inFlight` is at its limit. */
   readonly onFull?: ((fun: string) => void) | undefined
 }

@@ -48,6 +48,7 @@ import type { RequestTimes } from './request-times.ts'
 import {
   type RequestObserver,
   type RequestSource,
+  type Respond,
   type RunDeps,
   type RunOptions,
   traceKeyOfRequest,
@@ -105,7 +106,7 @@ export abstract class RequestRun {
   /** The timeout of the whole run. */
   readonly limitMs: number
   protected readonly host: RunHost
-  #respond: ((text: string) => void) | undefined
+  #respond: Respond | undefined
   #deadline: DeadlineHandle<RequestRun> | undefined
   #hasRetriedLookup = false
   #running: ListHandle | undefined
@@ -113,6 +114,8 @@ export abstract class RequestRun {
   readonly #observer: RequestObserver | undefined
   /** It is read at the start, because that of a connection changes from frame to frame. */
   readonly #origin: WorkOrigin | undefined
+  /** How long the request had waited before it started, if that is known. */
+  readonly #waitMs: number | undefined
   #error: unknown
   /** Set if the request ended while its functions were still running. */
   #cutShort: 'expired' | 'dropped' | undefined
@@ -140,7 +143,7 @@ export abstract class RequestRun {
     host: RunHost,
     request: RpcRequest,
     source: RequestSource,
-    respond: (text: string) => void,
+    respond: Respond,
     limitMs: number,
     observer: RequestObserver | undefined,
   ) {
@@ -153,6 +156,7 @@ export abstract class RequestRun {
     this.#respond = respond
     this.#observer = observer
     this.#origin = host.deps.meters?.originOf(source)
+    if (source.sending !== undefined) this.#waitMs = host.deps.meters?.waitOf(source.sending)
   }
 
   get answered(): boolean {
@@ -295,6 +299,8 @@ export abstract class RequestRun {
       host.deps.env.clock.monotonic,
     )
     call.origin = this.#origin
+    call.callerEnd = source.callerEnd
+    if (this.#commandsStarted === 1) call.waitMs = this.#waitMs
     call.traceKey = this.traceKey
     call.startedMs = this.startedMs
     this.#call = call
@@ -475,17 +481,17 @@ export abstract class RequestRun {
     this.cancellation.abort(error)
   }
 
-  protected answer(text: string): void {
+  protected answer(text: string, resultText?: string): void {
     const respond = this.#respond
     this.#respond = undefined
     this.#release()
     if (this.host.log.debugOn) this.#respondLogged(respond, text)
-    else respond?.(text)
+    else respond?.(text, resultText)
     this.#reportEnd(this.#error)
   }
 
   /** It is a method of its own, so that an ordinary answer allocates no closure. */
-  #respondLogged(respond: ((text: string) => void) | undefined, text: string): void {
+  #respondLogged(respond: Respond | undefined, text: string): void {
     loggingFor(this, () => respond?.(text))
   }
 

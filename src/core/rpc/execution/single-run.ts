@@ -92,7 +92,7 @@ export class SingleRun extends OneCommandRun implements RemoteOutcome {
       else this.begun.ended++
       const text = encodeJson(value)
       this.resultBytes = text.length
-      this.answer(encodeSingleResult(this.request.u, cmd.name, text))
+      this.answer(encodeSingleResult(this.request.u, cmd.name, text), text)
     } catch (error) {
       this.fail(error)
     }

@@ -24,6 +24,7 @@ import {
   type RawJson,
   type RequestBundle,
   type ResponseBundle,
+  splitSentAt,
   traceContextIn,
   traceHopsIn,
   withTraceContext,
@@ -127,6 +128,7 @@ export class Bundles {
     const callerMember = callerMemberIn(headers.metadata)
     const members = callerMember + originMemberIn(headers.metadata)
     const traceKeys = traceKeysIn(headers.metadata, bundle.count)
+    const [sentAt] = splitSentAt(headers.metadata.text)
     const untraced = { ...headers, metadata: metadataOfTraces(NO_TRACES, members) }
     for (let call = 0; call < requests.length; call++) {
       const one = requests[call] as BundledRequest
@@ -146,8 +148,8 @@ export class Bundles {
         if (incoming.isDuplicate(one.request_id)) continue
         const answer = (outcome: ForwardedOutcome, after: FabricHeaders): void =>
           this.#answer(answersTogether ? common : undefined, { request, outcome, headers: after })
-        if (incoming.run(from, own, request, one.deadline_ms, answer, undefined, traceKeys[call]))
-          continue
+        const timing = { remainingMs: one.deadline_ms, sentAt }
+        if (incoming.run(from, own, request, timing, answer, undefined, traceKeys[call])) continue
       }
       const more = members + traceKeysMember(traceKeys.slice(call, call + 1))
       const message = messageOf(request, own, one.deadline_ms, env.clock.wall(), more)

@@ -209,7 +209,7 @@ export class Forwarder {
     const request = wholeRequest(glance, message, this.#env.clock.wall())
     const expected = expectationsIn(headers)
     if (request === undefined || expected === undefined) this.#counts.malformed++
-    else if (!isForThisNode || !this.#run(from, headers, request, expected))
+    else if (!isForThisNode || !this.#run(from, message, request, expected))
       this.route(message, request)
   }
 
@@ -278,7 +278,7 @@ export class Forwarder {
   /** Runs a request on this node. Returns false if another node must run it. */
   #run(
     from: string,
-    headers: FabricHeaders,
+    { headers, timestamp }: FabricMessage,
     request: FabricRpcRequest,
     expected: Expectations,
   ): boolean {
@@ -286,7 +286,7 @@ export class Forwarder {
       from,
       headers,
       request,
-      remainingIn(expected),
+      { remainingMs: remainingIn(expected), sentAt: timestamp || undefined },
       (outcome, after) => this.#replies.reply(after, request, outcome),
       typeof expected.parts_ahead === 'number'
         ? this.#incoming.partialResults(headers, request, expected.parts_ahead)

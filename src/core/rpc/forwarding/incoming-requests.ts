@@ -96,6 +96,7 @@ export class IncomingRequests {
   /**
    * Runs a request. Returns false if another node must run it, because the function is not here or
    * this node is shutting down.
+   * @param timing Has the time that is left for it, and when it was sent, in Unix seconds.
    * @param answer Receives the outcome, and the headers as they are after the execution.
    * @param flow The sender of partial results, or undefined if the caller waits only for the final
    *   result.
@@ -105,7 +106,7 @@ export class IncomingRequests {
     from: string,
     headers: FabricHeaders,
     request: FabricRpcRequest,
-    remainingMs: number,
+    { remainingMs, sentAt }: { readonly remainingMs: number; readonly sentAt: number | undefined },
     answer: (outcome: ForwardedOutcome, headers: FabricHeaders) => void,
     flow?: PartialResultSender,
     traceKey = traceKeyOfForwarded(headers.metadata, request.request_id),
@@ -144,7 +145,7 @@ export class IncomingRequests {
       cmd,
       requestId,
       remainingMs,
-      this.#sourceOf(from, headers, request, isForNodes(fn), traceKey),
+      this.#sourceOf(from, headers, request, isForNodes(fn), traceKey, sentAt),
       {
         succeeded: (resultText) =>
           finish({ success: true, result: new RawJson(resultText), error: null }),
@@ -229,6 +230,7 @@ export class IncomingRequests {
     { command, request_id }: Answerable,
     isBetweenNodes: boolean,
     traceKey: string,
+    sentAt: number | undefined,
   ): RequestSource {
     let inFlight = this.#inFlightOf.get(from)
     if (inFlight === undefined) {
@@ -239,7 +241,10 @@ export class IncomingRequests {
     const tenant = provenTenant(tenants, headers.metadata, request_id, command)
     const origin = this.#originOf(from, headers)
     const caller = this.#callers.callerOf(from, headers, tenant, isBetweenNodes, origin?.program)
-    return { caller, inFlight, origin, traceKey, onFull: this.#parts.observer.onFull }
+    // An origin names the node that has sent the call.
+    const isOfWork = sentAt !== undefined && origin?.caller !== undefined
+    const sending = isOfWork ? { at: sentAt, sender: origin } : undefined
+    return { caller, inFlight, origin, traceKey, sending, onFull: this.#parts.observer.onFull }
   }
 
   #debug(traceKey: string, message: string): void {
@@ -247,15 +252,18 @@ export class IncomingRequests {
   }
 
   /** For a call from a Python node, only the address of the entry node is known. */
-  #originOf(from: string, { metadata, routing_path }: FabricHeaders): WorkOrigin | undefined {
+  #originOf(from: string, headers: FabricHeaders): WorkOrigin | undefined {
+    const { metadata, routing_path, source_cluster: cluster } = headers
     const { origins } = this.#parts.observer
     if (origins === undefined) return undefined
     if (metadata === this.#lastMetadata) return this.#lastOrigin
     const text = originTextIn(metadata)
     if (text === undefined)
       return origins.of({ entry: (routing_path[0] ?? from).replace(/^\w+:\/\//, '') })
+    const origin = origins.read(text)
+    const isForeign = cluster !== null && cluster !== this.#parts.place.clusterId
     this.#lastMetadata = metadata
-    this.#lastOrigin = origins.read(text)
+    this.#lastOrigin = isForeign ? origins.fromCluster(origin, cluster) : origin
     return this.#lastOrigin
   }
 }

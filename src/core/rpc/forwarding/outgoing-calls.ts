@@ -33,6 +33,7 @@ import {
   RpcError,
   requestsText,
   rpcPayloads,
+  sentMember,
   withTraceContext,
 } from '../../wire/index.ts'
 import type { RunningCall } from '../call.ts'
@@ -219,6 +220,7 @@ export class OutgoingCalls {
     const { cluster_id: cluster, node_id: target } = entry
     call.target = target
     call.cluster = cluster
+    if (call.running.callerEnd !== undefined) call.running.callerEnd.node = target
     call.span = call.running.span && callSpan(call.running.span, call.command, entry)
     const isLinked = links.isConnected(target)
     // With routing disabled, this node relays nothing, but it still calls its direct neighbours.
@@ -331,12 +333,15 @@ export class OutgoingCalls {
     if (waiting.length === 1) return this.#transmit(first)
     const nowMs = this.#env.clock.monotonic()
     const requests = waiting.map((call) => call.requestAt(nowMs))
+    // The calls of a bundle have one origin.
+    const isOfWork = first.running.origin?.caller !== undefined
+    const sent = isOfWork ? sentMember(this.#env.clock.wall()) : ''
     const headers = originHeaders(place, this.#env.random.ulid(), {
       target_cluster: place.clusterId,
       federation_path: NO_CLUSTERS,
       metadata: metadataOfTraces(
         tracesOf(waiting),
-        callerMember + traceKeysMember(waiting.filter(isMeasured).map(traceKeyOf)),
+        callerMember + traceKeysMember(waiting.filter(isMeasured).map(traceKeyOf)) + sent,
       ),
     })
     const bundle = {

@@ -3,18 +3,20 @@ import { describe, expect, it } from 'vitest'
 import { upperMedian } from '../../../observe/diagnosis/index.ts'
 import {
   ALERT_BANDS,
+  ALERT_METRICS,
   ALERT_PRESETS,
   type AlertBand,
-  type AlertThresholds,
   freshStreaks,
   hasLeft,
   reaches,
   stepBand,
 } from './thresholds.ts'
 
+const limited = Object.values(ALERT_PRESETS).flatMap((preset) =>
+  ALERT_METRICS.flatMap((metric) => (preset[metric] ? { metric, limits: preset[metric] } : [])),
+)
 const anyCase = fc.record({
-  metric: fc.constantFrom(...(Object.keys(ALERT_PRESETS.default) as (keyof AlertThresholds)[])),
-  preset: fc.constantFrom('default' as const, 'production' as const, 'development' as const),
+  of: fc.constantFrom(...limited),
   value: fc.double({ min: 0, max: 3_000, noNaN: true }),
   held: fc.option(fc.constantFrom(...ALERT_BANDS), { nil: undefined }),
 })
@@ -25,7 +27,7 @@ describe('alert bands', () => {
       stepBand(
         'avg_latency_ms',
         value,
-        ALERT_PRESETS.default.avg_latency_ms,
+        { warning: 100, error: 500, critical: 1_000 },
         freshStreaks(),
         undefined,
         1,
@@ -48,9 +50,9 @@ describe('alert bands', () => {
 
   it('are never left and reached at the same time', async () => {
     await fc.assert(
-      fc.property(anyCase, ({ metric, preset, value }) => {
+      fc.property(anyCase, ({ of: { limits, metric }, value }) => {
         for (const band of ALERT_BANDS) {
-          const limit = ALERT_PRESETS[preset][metric][band]
+          const limit = limits[band]
           expect(reaches(metric, value, limit) && hasLeft(metric, value, limit)).toBe(false)
         }
       }),
@@ -59,8 +61,7 @@ describe('alert bands', () => {
 
   it('hold for as long as the value stands still', async () => {
     await fc.assert(
-      fc.property(anyCase, ({ metric, preset, value, held }) => {
-        const limits = ALERT_PRESETS[preset][metric]
+      fc.property(anyCase, ({ of: { limits, metric }, value, held }) => {
         const step = (from: AlertBand | undefined) =>
           stepBand(metric, value, limits, freshStreaks(), from, 1)
         const first = step(held)

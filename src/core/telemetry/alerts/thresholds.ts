@@ -23,10 +23,10 @@ export const ALERT_METRICS = [
 export type AlertMetric = (typeof ALERT_METRICS)[number]
 
 /**
- * The limits for each metric. Throughput has no fixed limits, because it is compared with the
- * cluster's own baseline.
+ * The limits of the metrics that raise alerts. Those of the throughput are fractions of the node's
+ * own baseline.
  */
-export type AlertThresholds = Readonly<Record<Exclude<AlertMetric, 'throughput_rps'>, AlertLimits>>
+export type AlertThresholds = Readonly<Partial<Record<AlertMetric, AlertLimits>>>
 
 /** How far a value must move back from a limit to leave the band, as a fraction of the limit. */
 const HYSTERESIS = 0.1
@@ -82,22 +82,29 @@ const RESOURCES = {
   memory_usage_percent: limits(80, 90, 95),
 } as const
 
-/** Predefined sets of limits. */
+const DROP_SHARES = limits(0.5, 0.2, 0.05)
+
+/**
+ * The default has no limits for latency and throughput, because healthy nodes cross them: a
+ * function may be slow by design, and a new replica takes over a part of the traffic. The detectors
+ * compare both with the past of the whole cluster.
+ */
 export const ALERT_PRESETS: Readonly<Record<AlertPreset, AlertThresholds>> = {
   default: {
-    avg_latency_ms: limits(100, 500, 1000),
     error_rate_percent: limits(1, 5, 10),
     health_score: limits(80, 60, 40),
     ...RESOURCES,
   },
   production: {
     avg_latency_ms: limits(50, 200, 500),
+    throughput_rps: DROP_SHARES,
     error_rate_percent: limits(0.5, 2, 5),
     health_score: limits(85, 70, 50),
     ...RESOURCES,
   },
   development: {
     avg_latency_ms: limits(200, 1000, 2000),
+    throughput_rps: DROP_SHARES,
     error_rate_percent: limits(5, 15, 25),
     health_score: limits(70, 50, 30),
     ...RESOURCES,

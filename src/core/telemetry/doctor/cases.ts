@@ -42,7 +42,7 @@ export interface Cases extends CaseAmounts {
   readonly lost?: LostTime | undefined
 }
 
-/** The time of a typical bad operation, against which overlap.ts holds an intermittent fault. */
+/** The time of a typical bad operation, against which the walk holds an intermittent fault. */
 export interface LostTime {
   /** How long it has taken, or has been open. */
   readonly ms: number

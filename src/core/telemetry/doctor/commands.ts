@@ -23,8 +23,13 @@ const askedOf =
     shellCommand(command, name, nodeId === PASSIVE_NODE_ID ? [] : ['--url', nodeId])
 
 export const commands = {
-  workShow: ({ by, kind, name }: ProblemWork): string =>
-    shellCommand('mpreg work show', name, ['--kind', kind, ...(by ? ['--by', by] : [])]),
+  workShow: ({ by, kind, name, service }: ProblemWork, { hasServices = false } = {}): string =>
+    shellCommand('mpreg work show', name, [
+      '--kind',
+      kind,
+      ...(hasServices && service ? ['--service', service] : []),
+      ...(by ? ['--by', by] : []),
+    ]),
   investigate: about('mpreg investigate'),
   traceCompare: (bad: string, good: string | undefined): string =>
     shellCommand('mpreg trace show', bad, good === undefined ? [] : ['--beside', good]),

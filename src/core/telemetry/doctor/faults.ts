@@ -3,8 +3,9 @@
  * `causes`, and another lists the same fault in `effects`. To see both ends of a link, find the
  * references to its constructor in {@link faults}.
  */
-import { callerLabel } from '../../base/index.ts'
+import { type CallingWork, callerLabel, callingWork, hash64 } from '../../base/index.ts'
 import type { WaitChain, WorkSubject } from '../../wire/index.ts'
+import { errorFingerprint } from '../work/names.ts'
 import { pair } from './pair.ts'
 
 /** A subject of the table of measurements, or the value of a row's label `caller`. */
@@ -118,6 +119,12 @@ export const faults = {
   callsFailing: about('calls'),
   /** A detector has found the caller, release or change behind its worse calls. */
   callsTraced: (state: 'failing' | 'slow', name: string) => about(`traced-${state}`)(name),
+  /**
+   * A function throws this error. Its callers pass it on behind prefixes of their own. The subject
+   * is a digest, so an erasure need not find it.
+   */
+  thrown: (error: string) =>
+    about('thrown')(hash64(errorFingerprint(error.split(': ').at(-1) ?? '')).join()),
   deadlineTooShort: about('deadline'),
   /** The nodes that offer the function are behind a broken route. */
   callsUnrouted: about('unrouted'),
@@ -174,7 +181,15 @@ export const faults = {
   // The subject of these faults is measured work.
   /** It takes longer, waits longer or does not end. */
   delayed: ofWork('delayed'),
+  /** Most of its added time is in one child, which is no wait for a pool or a lock. */
+  delayedByChild: ofWork('delayed-by-child'),
   failing: ofWork('failed'),
+  /**
+   * The route answers with statuses from 400 to 499, of which its callers take some for failures.
+   */
+  refusing: ofWork('refusing'),
+  /** The harm arises between the work and its caller, so no finding is about this fault. */
+  onEdge: ofWork('on-edge'),
   /** It fails by running out of time, so its failed operations are also slow ones. */
   timingOut: ofWork('timed-out'),
   larger: ofWork('grown'),
@@ -182,6 +197,8 @@ export const faults = {
   repeated: ofWork('repeated'),
   /** Something that the work calls fails. Failures without this fault are in the background. */
   childFailing: (work: MeasuredWork) => about('nested-failing')(labelOf(work)),
+  /** Something that the work calls takes longer, waits longer or does not end. */
+  childDelayed: (work: MeasuredWork) => about('nested-delayed')(labelOf(work)),
   /** It is the first member of a circle of work. */
   feedsItself: ofWork('feeds-itself'),
   missed: ofWork('missed'),
@@ -199,6 +216,18 @@ export type Fault =
 /** No finding causes the result, so in `effects` it admits a cause of `fault` only as a lead. */
 export function suspected(fault: Fault): Fault {
   return readFault(`suspected:${faultText(fault)}`)
+}
+
+/**
+ * Returns the work of a fault that is about measured work. For others, the result is meaningless.
+ */
+export function workAt({
+  subject = '',
+}: Fault): (CallingWork & { readonly operation?: string | undefined }) | undefined {
+  const [, operation, label] = /^(?:(\w*) )?(\S+?:.*)$/s.exec(subject) ?? []
+  return label === undefined
+    ? undefined
+    : { ...callingWork(label), operation: operation || undefined }
 }
 
 /** Reverses `faults.nodesSlow`. */

@@ -5,6 +5,7 @@ import {
   isDegradation,
   isFigure,
   type Problem,
+  type ProblemOrigin,
   type ProblemWork,
   rankOf,
   type SEVERITIES,
@@ -51,6 +52,10 @@ export interface Finding {
   readonly command: string
   /** The measurements that show the fault. */
   readonly work?: ProblemWork
+  /** The service that does most of the affected work. */
+  readonly service?: string | undefined
+  /** Where the fault is if no other finding explains this one. By default, it is in `work`. */
+  readonly origin?: ProblemOrigin | undefined
   /** Other measured work that the summary reports to be in trouble. */
   readonly relatedWork?: Pick<ProblemWork, 'kind' | 'name'> | undefined
   /** Set if the cause may be code in the process of `node`, which such a profile would name. */
@@ -110,7 +115,7 @@ export interface Finding {
    * count.
    */
   readonly withdrawnAt?: number
-  /** The faults that this finding brings about. causality.ts matches them with `effects`. */
+  /** The faults that this finding brings about. A walk reaches it through them. */
   readonly causes?: readonly Fault[]
   /** The faults of which this finding would be an effect, most likely first. */
   readonly effects?: readonly Fault[]
@@ -135,10 +140,18 @@ export interface Finding {
   readonly seenAt?: readonly number[]
 }
 
-/** Where the requests to a slow dependency spend their time, according to the kept traces. */
+/** Where the requests to a dependency spend their time or fail, according to the kept traces. */
 export interface SlowPart {
-  readonly is: 'lookup_ms' | 'connect_ms' | 'tls_ms' | 'statement' | 'all_statements' | 'answer'
-  /** The summary of the one slow statement. */
+  readonly is:
+    | 'lookup_ms'
+    | 'connect_ms'
+    | 'tls_ms'
+    | 'statement'
+    | 'only_statement'
+    | 'all_statements'
+    | 'answer'
+    | 'failing_statement'
+  /** The summary of the one slow or failing statement. */
   readonly statement?: string | undefined
 }
 
@@ -161,6 +174,7 @@ export interface StuckWork {
   /** A kind of measured work, or `consumer` or `limit` for all work that waits for one. */
   readonly kind: string
   readonly name: string
+  readonly service?: string | undefined
   /** The label `reason` of its open work. Without one, messages and runs count while they run. */
   readonly reason?: string | undefined
   /** The id of one job or run. */
@@ -178,6 +192,8 @@ export interface FindingPart {
   readonly of?: string | undefined
   /** Set for a fault that each node reports by itself, so that several findings are one cause. */
   readonly isJoint?: boolean | undefined
+  /** Set if it leads back to the callers of the work, such as to their added requests. */
+  readonly isUpward?: boolean | undefined
   /** Replaces the finding's `cases`, and makes a cause match the amounts that it states. */
   readonly cases?: Cases | undefined
   /** Replaces the finding's `delayMs` for the causes of this part. */
@@ -194,6 +210,7 @@ export interface ListedFinding
     | 'evidence'
     | 'machine'
     | 'node'
+    | 'origin'
     | 'place'
     | 'remedy'
     | 'severity'
@@ -207,6 +224,8 @@ export interface ListedFinding
   readonly id?: string
   /** What users lose, if the summary is about a cause that lies deeper. */
   readonly impact?: string
+  /** The work from the most harmed entry down to the fault. */
+  readonly path?: Problem['path']
   /** The command to run first, if the queried node can investigate the problem. */
   readonly investigate_command?: string
   /** The silence for planned work that covers this finding. */
@@ -320,6 +339,8 @@ function compare<T extends number | string>(a: T, b: T): number {
 }
 
 interface BadCases extends WorkSubject {
+  /** Only the nodes of this service supply cases and traces. Work of any kind may have it. */
+  readonly service?: string | undefined
   readonly symptom: 'failed' | 'slow'
   /** Set if the bad work has not failed by itself. Such work has traces, but no sampled cases. */
   readonly lost?: 'refused' | 'abandoned' | undefined

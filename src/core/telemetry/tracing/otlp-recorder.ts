@@ -195,10 +195,13 @@ class OtlpSpan implements RecordedSpan {
     const { flags, parentId, tracestate } = this.#place
     const { kind, links } = this.#init
     const failure = this.#failure
+    // The name of an HTTP server's span ends in its route, which is known only late.
+    const route = this.#attributes?.['http.route']
+    const name = route === undefined ? this.#name : `${this.#name} ${route}`
     let text = `{"traceId":"${this.traceId}","spanId":"${this.spanId}"`
     if (parentId !== undefined) text += `,"parentSpanId":"${parentId}"`
     if (tracestate !== undefined) text += `,"traceState":${quoted(tracestate)}`
-    text += `,"flags":${flags},"name":${quoted(this.#name)},"kind":${KINDS[kind]}`
+    text += `,"flags":${flags},"name":${quoted(name)},"kind":${KINDS[kind]}`
     text += `,"startTimeUnixNano":"${nanoseconds(this.#startedAt)}","endTimeUnixNano":"${nanoseconds(this.#endedAt)}"`
     text += `,"attributes":${attributesText(this.#attributes)}`
     if (links !== undefined && links.length > 0) text += `,"links":[${links.map(linkText).join()}]`

@@ -34,6 +34,8 @@ const activity = record({
   /** A kind of measured work, or else any other word. */
   kind: text,
   name: text,
+  /** The service of a route. */
+  service: optional(text),
   ms: number,
   waits: listOf(wait),
   holds: listOf(record({ id: text, ms: number })),

@@ -13,8 +13,19 @@ export const ANSWERS = {
   done: 'done',
 } as const
 
-/** A cell keeps this many kinds, and counts the rarer ones as "other". */
+/** The kinds that describe the content of an answer begin with this. See shapes.ts. */
+export const SHAPE = 'shape '
+/** Stands for the shapes that a row has no room for. */
+export const OTHER_SHAPE = `${SHAPE}${OTHER_WORK}`
+
+/** An answer may have a shape besides its ordinary kind, so the two are counted apart. */
+export function isShape(kind: string): boolean {
+  return kind.startsWith(SHAPE)
+}
+
+/** A cell keeps this many kinds and this many shapes, and counts the rarer ones as "other". */
 export const ANSWERS_MAX = 12
+export const SHAPES_MAX = 6
 
 const POSITIVE = /^(?:rows$|value$|done$|exit code 0$|HTTP [23])/
 
@@ -23,12 +34,19 @@ export function isNegativeAnswer(kind: string): boolean {
   return kind !== OTHER_WORK && kind !== UNKNOWN_OUTCOME && !POSITIVE.test(kind)
 }
 
+type Counts = AnswerCounts | undefined
+
 /** @param weight The factor for `answers`. */
-export function addedAnswers(
-  answers: AnswerCounts | undefined,
-  more: AnswerCounts | undefined,
-  weight = 1,
-): AnswerCounts | undefined {
+export function addedAnswers(answers: Counts, more: Counts, weight = 1): Counts {
+  return addedCounts(answers, more, weight, OTHER_WORK, ANSWERS_MAX)
+}
+
+/** Like {@link addedAnswers}. */
+export function addedShapes(shapes: Counts, more: Counts, weight = 1): Counts {
+  return addedCounts(shapes, more, weight, OTHER_SHAPE, SHAPES_MAX)
+}
+
+function addedCounts(answers: Counts, more: Counts, weight: number, other: string, max: number) {
   if (answers === undefined && more === undefined) return undefined
   const sums = new Map<string, AnswerCounts[string]>()
   function add(kind: string, one: AnswerCounts[string], factor = 1): void {
@@ -39,11 +57,11 @@ export function addedAnswers(
   }
   for (const [kind, one] of Object.entries(answers ?? {})) add(kind, one, weight)
   for (const [kind, one] of Object.entries(more ?? {})) add(kind, one)
-  if (sums.size > ANSWERS_MAX) {
-    const named = [...sums].filter(([kind]) => kind !== OTHER_WORK)
-    for (const [kind, one] of named.sort(([, a], [, b]) => b.count - a.count).slice(ANSWERS_MAX)) {
+  if (sums.size > max) {
+    const named = [...sums].filter(([kind]) => kind !== other)
+    for (const [kind, one] of named.sort(([, a], [, b]) => b.count - a.count).slice(max)) {
       sums.delete(kind)
-      add(OTHER_WORK, one)
+      add(other, one)
     }
   }
   return Object.fromEntries(sums)

@@ -9,7 +9,13 @@
  * several strata or nodes that lie above their highest floor are again a fair sample.
  */
 
-import { type Clock, copiedText, type ErrorForms, heldBytes } from '../../base/index.ts'
+import {
+  type Clock,
+  copiedText,
+  type ErrorForms,
+  heldBytes,
+  labelWithin,
+} from '../../base/index.ts'
 import {
   attributesFrom,
   type CaseAttribute,
@@ -82,6 +88,7 @@ export class CaseSamples {
   readonly #clock: Clock
   readonly #errors: ErrorForms
   readonly #nodeName: () => string
+  readonly #service: string | undefined
   readonly #kinds = new Map<WorkKind, Map<string, Map<number, Stratum>>>()
   #strataCount = 0
   #sweptMs = Number.NEGATIVE_INFINITY
@@ -89,7 +96,8 @@ export class CaseSamples {
   /** What the latest successful {@link draws} has chosen. */
   #drawn: { readonly stratum: Stratum; readonly rankMs: number; readonly endMs: number } | undefined
 
-  constructor(clock: Clock, nodeName: () => string, errors = REDACTED) {
+  constructor(clock: Clock, nodeName: () => string, errors = REDACTED, service?: string) {
+    this.#service = service
     this.#clock = clock
     this.#errors = errors
     this.#nodeName = nodeName
@@ -164,7 +172,11 @@ export class CaseSamples {
     return strata.map(([place, stratum]) => {
       this.#trim(stratum, nowMs)
       const cases = stratum.kept.map(({ endMs, rankMs, work: { labels, ...work } }) => {
-        const entries = SAMPLED_LABELS.map((label) => [label, labels[label]] as const)
+        const shown = {
+          ...labels,
+          caller: labels.caller && labelWithin(this.#service, labels.caller),
+        }
+        const entries = SAMPLED_LABELS.map((label) => [label, shown[label]] as const)
         const known = attributesFrom('work', [['node', node], ...entries])
         const others = work.attributes.filter(
           (one) => one.source !== 'work' || !known.some((its) => its.name === one.name),

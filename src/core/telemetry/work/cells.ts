@@ -6,7 +6,7 @@ import {
   type WorkCell,
   type WorkLabels,
 } from '../../wire/index.ts'
-import { addedAnswers } from './answers.ts'
+import { addedAnswers, addedShapes } from './answers.ts'
 import { mergeDurations } from './durations.ts'
 import type { TableKind, TableRow } from './kinds.ts'
 
@@ -27,8 +27,13 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
   ]).filter(([, count]) => count !== 0)
   const failures = sum((cell) => cell.failures)
   const tolerated = sum((cell) => cell.tolerated)
+  const repeats = sum((cell) => cell.repeats)
   const answers = cells.reduce<WorkCell['answers']>(
     (all, cell) => addedAnswers(all, cell.answers),
+    undefined,
+  )
+  const shapes = cells.reduce<WorkCell['shapes']>(
+    (all, cell) => addedShapes(all, cell.shapes),
     undefined,
   )
   const bytes = sum((cell) => cell.bytes)
@@ -42,10 +47,13 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
     count: sum((cell) => cell.count),
     ...(failures > 0 && { failures }),
     ...(tolerated > 0 && { tolerated }),
+    ...(repeats > 0 && { repeats }),
     ...(cells.some((cell) => cell.errors) && { errors: mergeErrors(cells, 'errors') }),
     ...(has('exceptions') && { exceptions: mergeErrors(cells, 'exceptions') }),
     ...(answers && { answers }),
+    ...(shapes && { shapes }),
     ...(wait && { wait }),
+    ...(has('in_threads') && { in_threads: sum((cell) => cell.in_threads) }),
     ...(total && { total }),
     ...(own && { own }),
     ...(bytes > 0 && { bytes }),
@@ -55,6 +63,7 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
     ...(has('level') && { level: sum((cell) => cell.level) }),
     ...(has('limit') && { limit: sum((cell) => cell.limit) }),
     ...(has('readings') && { readings: sum((cell) => cell.readings) }),
+    ...unseenOf(sum((cell) => cell.unseen)),
     ...(has('oldest_ms') && {
       oldest_ms: cells.reduce((oldest, cell) => Math.max(oldest, cell.oldest_ms ?? 0), 0),
     }),
@@ -63,19 +72,21 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
 
 /**
  * Merges the rows that agree in subject, operation and the labels to keep, and drops the other
- * labels.
+ * labels. A route keeps its service, which is a part of its subject.
  */
 export function groupRows<Kind extends TableKind>(
   rows: Iterable<TableRow<Kind>>,
   keep: readonly (keyof WorkLabels)[],
 ): TableRow<Kind>[] {
   const kept = [...new Set(['operation' as const, ...keep])]
+  const ofRoutes = [...new Set([...kept, 'service' as const])]
+  const keptOf = (kind: Kind) => (kind === 'route' ? ofRoutes : kept)
   const groups = Map.groupBy(rows, ({ kind, labels, name }) =>
-    JSON.stringify([kind, name, ...kept.map((label) => labels[label])]),
+    JSON.stringify([kind, name, ...keptOf(kind).map((label) => labels[label])]),
   )
   return [...groups.values()].map((group) => {
     const { kind, labels, name } = group[0] as TableRow<Kind>
-    const present = kept.filter((label) => labels[label] !== undefined)
+    const present = keptOf(kind).filter((label) => labels[label] !== undefined)
     return {
       kind,
       name,
@@ -83,6 +94,10 @@ export function groupRows<Kind extends TableKind>(
       cell: mergeCells(group.map(({ cell }) => cell)),
     }
   })
+}
+
+function unseenOf(unseen: number): Pick<WorkCell, 'unseen'> {
+  return unseen > 0 ? { unseen } : {}
 }
 
 function mergeErrors(

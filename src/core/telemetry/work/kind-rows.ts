@@ -7,7 +7,7 @@
  * exact. Reported rows keep their places for the next interval, and all others give them up.
  */
 
-import { copiedText, type ErrorForms } from '../../base/index.ts'
+import { type Clock, copiedText, type ErrorForms } from '../../base/index.ts'
 import { OTHER_WORK, type WorkCell, type WorkLabels } from '../../wire/index.ts'
 import type { ErasedErrors } from '../errors/erased-errors.ts'
 import { REDACTED } from '../errors/error-forms.ts'
@@ -16,6 +16,7 @@ import type { TableKind, TableRow } from './kinds.ts'
 import { NAME_CHARACTERS_MAX } from './names.ts'
 import { type IntervalNotes, type NotedFailure, NotedFailures } from './noted-failures.ts'
 import { Tally } from './tally.ts'
+import { WORK_INTERVAL_SECONDS } from './work-feed.ts'
 
 const TRACKED_ROWS_MAX = 2_000
 const TRACKED_ROWS_PER_NAME_MAX = 100
@@ -33,8 +34,25 @@ const KEPT_INTERVALS = 6
 const INCUMBENT_FACTOR = 3
 
 /** The labels whose values are chosen by applications, so that there can be any number of them. */
-export const OPEN_LABELS = ['program', 'caller', 'entry', 'key', 'statement'] as const
-export const ROW_LABELS = ['node', 'version', 'release', 'reason', ...OPEN_LABELS] as const
+export const OPEN_LABELS = [
+  'program',
+  'program_service',
+  'caller',
+  'via',
+  'callee',
+  'entry',
+  'entry_cluster',
+  'key',
+  'statement',
+] as const
+export const ROW_LABELS = [
+  'service',
+  'node',
+  'version',
+  'release',
+  'reason',
+  ...OPEN_LABELS,
+] as const
 
 interface Candidate {
   readonly name: string
@@ -61,9 +79,14 @@ export class KindRows<Kind extends TableKind = TableKind> {
   /** The tracked rows by name, and then by the key of their labels. */
   readonly #names = new Map<string, Map<string, Tally>>()
   readonly #noted = new NotedFailures()
+  readonly #clock: Pick<Clock, 'wall'> | undefined
+  /** It is kept beside the cells, because only the detectors need it, and only at once. */
+  readonly #failedSeconds = new WeakMap<WorkCell, number>()
   #size = 0
 
-  constructor(kind: Kind, errors: ErrorForms = REDACTED) {
+  /** @param clock Without it, the seconds with failures are not noted. */
+  constructor(kind: Kind, errors: ErrorForms = REDACTED, clock?: Pick<Clock, 'wall'>) {
+    this.#clock = clock
     this.#kind = kind
     this.#errors = errors.isStrict && !OWN_WORDS.includes(kind) ? errors : undefined
   }
@@ -90,7 +113,7 @@ export class KindRows<Kind extends TableKind = TableKind> {
   other(name: string, labels: WorkLabels): Tally {
     const rows = this.#names.get(name)
     return rows !== undefined && rows.size < 2 * TRACKED_ROWS_PER_NAME_MAX
-      ? this.#row(name, withoutOpenLabels(labels))
+      ? this.#row(name, withoutCallee(labels) ?? withoutOpenLabels(labels))
       : this.#row(OTHER_WORK, onlyOperation(labels))
   }
 
@@ -112,6 +135,17 @@ export class KindRows<Kind extends TableKind = TableKind> {
     if (rows !== undefined) this.#noted.note(name, tally, rows.values(), failure)
   }
 
+  /** Notes that an operation of a row has failed in this second. */
+  dateFailure(tally: Tally): void {
+    if (this.#clock !== undefined)
+      tally.failedSeconds |= 1 << Math.floor(this.#clock.wall() % WORK_INTERVAL_SECONDS)
+  }
+
+  /** Returns one bit for each second in which an operation of a cell that was taken has failed. */
+  failedSecondsOf(cell: WorkCell): number | undefined {
+    return this.#failedSeconds.get(cell)
+  }
+
   eraseErrors(erased: ErasedErrors): void {
     for (const rows of this.#names.values())
       for (const tally of rows.values()) tally.eraseErrors(erased)
@@ -129,8 +163,11 @@ export class KindRows<Kind extends TableKind = TableKind> {
     const active: Candidate[] = []
     for (const [name, rows] of this.#names) {
       for (const tally of rows.values()) {
+        const { failedSeconds } = tally
         const cell = tally.take()
-        if (cell !== undefined) active.push({ name, tally, cell })
+        if (cell === undefined) continue
+        active.push({ name, tally, cell })
+        if (failedSeconds > 0) this.#failedSeconds.set(cell, failedSeconds)
       }
     }
     const names = top([...Map.groupBy(active, ({ name }) => name).values()], REPORTED_NAMES_MAX)
@@ -140,12 +177,13 @@ export class KindRows<Kind extends TableKind = TableKind> {
     for (const { tally } of whole) tally.unreportedIntervals = -1
     this.#retireUnreported()
 
+    const edges = new Set<string>()
     const rows = active.map((candidate): TableRow<Kind> => {
       const { cell, name, tally } = candidate
       const kind = this.#kind
       if (!named.has(candidate))
         return { kind, name: OTHER_WORK, labels: { ...onlyOperation(tally.labels), node }, cell }
-      const labels = whole.has(candidate) ? tally.labels : withoutOpenLabels(tally.labels)
+      const labels = whole.has(candidate) ? tally.labels : lesser(name, tally.labels, edges)
       return { kind, name, labels: { ...labels, node }, cell }
     })
     return whole.size === active.length ? rows : groupRows(rows, ROW_LABELS)
@@ -230,6 +268,22 @@ function copied(labels: WorkLabels): WorkLabels {
       .filter(([, value]) => value !== undefined)
       .map(([label, value]) => [label, copiedText(value, NAME_CHARACTERS_MAX)]),
   )
+}
+
+/**
+ * Returns the labels of a row that is not reported in full.
+ * @param edges The edges that have kept their caller so far.
+ */
+function lesser(name: string, labels: WorkLabels, edges: Set<string>): WorkLabels {
+  const edge = `${labels.caller}\n${name}`
+  const kept = edges.size < REPORTED_ROWS_MAX || edges.has(edge) ? withoutCallee(labels) : undefined
+  if (kept !== undefined) edges.add(edge)
+  return kept ?? withoutOpenLabels(labels)
+}
+
+/** A callee may have any number of nodes, which must not cost its caller the whole edge. */
+function withoutCallee(labels: WorkLabels): WorkLabels | undefined {
+  return labels.callee === undefined ? undefined : { ...labels, callee: OTHER_WORK }
 }
 
 function withoutOpenLabels(labels: WorkLabels): WorkLabels {

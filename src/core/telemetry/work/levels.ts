@@ -27,7 +27,7 @@ export interface LevelReading extends WorkSubject {
 /** One operation that has not ended. */
 export interface OpenWork {
   readonly name: string
-  readonly labels: Pick<WorkLabels, 'caller' | 'reason' | 'release'>
+  readonly labels: Pick<WorkLabels, 'caller' | 'reason' | 'release' | 'via'>
   /** When it began, in monotonic milliseconds. */
   readonly sinceMs: number
 }

@@ -5,7 +5,10 @@
 import { copiedText } from '../../base/index.ts'
 import type { WorkLabels } from '../../wire/index.ts'
 
-type OriginLabels = Pick<WorkLabels, 'entry' | 'program' | 'release' | 'caller'>
+/** The parts of an origin's text, in their order. */
+const PARTS = ['entry', 'program', 'release', 'caller', 'program_service', 'entry_cluster'] as const
+
+type OriginLabels = Pick<WorkLabels, (typeof PARTS)[number]>
 
 const VALUE_CHARACTERS_MAX = 200
 /** All origins are forgotten when there are this many. They are cheap to create again. */
@@ -17,11 +20,14 @@ export class WorkOrigin implements OriginLabels {
   readonly program: string | undefined
   readonly release: string | undefined
   readonly caller: string | undefined
+  readonly program_service: string | undefined
+  readonly entry_cluster: string | undefined
   readonly #text: string
 
   constructor(text: string) {
     this.#text = text
-    ;[this.entry, this.program, this.release, this.caller] = text.split(' ', 4).map(decoded)
+    const values = text.split(' ', PARTS.length).map(decoded)
+    for (const [at, part] of PARTS.entries()) this[part] = values[at]
   }
 
   /** The form in which it travels. It needs no escaping in a JSON string. */
@@ -34,6 +40,7 @@ export class WorkOrigins {
   readonly #nodeName: () => string
   readonly #byText = new Map<string, WorkOrigin>()
   #nested = new WeakMap<WorkOrigin, Map<string, WorkOrigin>>()
+  readonly #foreign = new WeakMap<WorkOrigin, WorkOrigin>()
   #last = new WorkOrigin('')
 
   constructor(nodeName: () => string) {
@@ -41,8 +48,19 @@ export class WorkOrigins {
   }
 
   /** Returns the origin with these labels. By default, the work entered at this node. */
-  of({ caller, entry = this.#nodeName(), program, release }: OriginLabels): WorkOrigin {
-    return this.read([entry, program, release, caller].map(encoded).join(' ').trimEnd())
+  of(given: OriginLabels): WorkOrigin {
+    const labels = { ...given, entry: given.entry ?? this.#nodeName() }
+    const parts = PARTS.map((part) => encoded(labels[part]))
+    return this.read(parts.join(' ').trimEnd())
+  }
+
+  /** Returns the origin of a call from another cluster, whose nodes may have any names. */
+  fromCluster(origin: WorkOrigin, cluster: string): WorkOrigin {
+    const known = this.#foreign.get(origin)
+    if (known?.entry_cluster === cluster) return known
+    const foreign = this.of({ ...origin, entry_cluster: cluster })
+    this.#foreign.set(origin, foreign)
+    return foreign
   }
 
   /** Returns the origin of work that the same program started inside other work. */

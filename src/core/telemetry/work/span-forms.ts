@@ -30,8 +30,10 @@ export function withoutDetails({ attributes: _, stack: __, ...span }: KeptSpan):
 }
 
 /** Returns the members that any reader may see. */
-export function plainSpan({ at, error, forwarded, id, ms, name, steps }: KeptSpan): WorkSpan {
-  return { id, name, at, ms, error, steps: steps.map(plainStep), ...(forwarded && { forwarded }) }
+export function plainSpan(span: KeptSpan): WorkSpan {
+  const { at, error, forwarded, id, ms, name, step_id, steps } = span
+  const links = { ...(step_id !== undefined && { step_id }), ...(forwarded && { forwarded }) }
+  return { id, name, at, ms, error, steps: steps.map(plainStep), ...links }
 }
 
 function plainStep({ line: _, statement: __, ...step }: NestedStep): NestedStep {

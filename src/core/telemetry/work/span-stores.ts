@@ -1,4 +1,4 @@
-/** The bounded stores of spans. None has an index, because they are rarely searched. */
+/** The bounded stores of spans. Only the latest spans are searched often, and have an index. */
 import { BoundedQueue, heldBytes, STEPS_MAX, UNLISTED_MAX } from '../../base/index.ts'
 import type { KeptSpan } from '../../wire/index.ts'
 
@@ -15,15 +15,50 @@ interface Weighed {
   readonly weight: number
 }
 
+/** Finds spans by their ids, and those of HTTP requests also by the steps that have sent them. */
+export class SpanIndex {
+  readonly #byId = new Map<string, KeptSpan[]>()
+
+  add(span: KeptSpan): void {
+    this.#add(span.id, span)
+    if (span.step_id !== undefined) this.#add(span.step_id, span)
+  }
+
+  /** @param span It must be the oldest span. */
+  remove({ id, step_id }: KeptSpan): void {
+    this.#remove(id)
+    if (step_id !== undefined) this.#remove(step_id)
+  }
+
+  named(id: string): readonly KeptSpan[] {
+    return this.#byId.get(id) ?? []
+  }
+
+  #add(id: string, span: KeptSpan): void {
+    const known = this.#byId.get(id)
+    if (known === undefined) this.#byId.set(id, [span])
+    else known.push(span)
+  }
+
+  #remove(id: string): void {
+    const known = this.#byId.get(id) as KeptSpan[]
+    if (known.length === 1) this.#byId.delete(id)
+    else known.shift()
+  }
+}
+
 /** Keeps the latest spans. */
 export class SpanRing {
   /** The number of spans that were ever added. */
   end = 0
+  readonly #index: SpanIndex | undefined
   readonly #spans: BoundedQueue<Weighed>
   readonly #weightMax: number
   #weight = 0
 
-  constructor(spansMax: number) {
+  /** @param index The ring keeps it up to date. */
+  constructor(spansMax: number, index?: SpanIndex) {
+    this.#index = index
     this.#spans = new BoundedQueue(spansMax + 1)
     this.#weightMax = spansMax * STEPS_PER_SPAN
   }
@@ -33,7 +68,12 @@ export class SpanRing {
     this.end++
     this.#spans.push({ span, weight })
     this.#weight += weight
-    while (this.#weight > this.#weightMax) this.#weight -= (this.#spans.shift() as Weighed).weight
+    this.#index?.add(span)
+    while (this.#weight > this.#weightMax) {
+      const oldest = this.#spans.shift() as Weighed
+      this.#weight -= oldest.weight
+      this.#index?.remove(oldest.span)
+    }
   }
 
   all(): KeptSpan[] {

@@ -10,7 +10,14 @@ import {
   type WorkSpan,
 } from '../../wire/index.ts'
 import type { ErasedErrors } from '../errors/erased-errors.ts'
-import { ANSWERS_MAX, addedAnswers, isNegativeAnswer } from './answers.ts'
+import {
+  ANSWERS_MAX,
+  addedAnswers,
+  addedShapes,
+  isNegativeAnswer,
+  OTHER_SHAPE,
+  SHAPES_MAX,
+} from './answers.ts'
 import { ERRORS_MAX } from './cells.ts'
 import { DurationRecorder } from './durations.ts'
 import { measuredError } from './measured-error.ts'
@@ -20,10 +27,19 @@ const EXAMPLE_CHARACTERS_MAX = 300
 /** More kinds of error are tracked than reported, so that the first ones do not hide later ones. */
 const ERRORS_TRACKED_MAX = 4 * ERRORS_MAX
 const ANSWERS_TRACKED_MAX = 4 * ANSWERS_MAX
+const SHAPES_TRACKED_MAX = 2 * SHAPES_MAX
+/**
+ * The gap between two answers whose shapes are counted is the number of answers in the interval so
+ * far, divided by this. So rare work is counted exactly, and a million answers cost 2,500 shapes.
+ */
+const SHAPE_GAP_DIVISOR = 256
 
-interface CountedAnswer {
+interface CountedShape {
   count: number
   tolerated: number
+}
+
+interface CountedAnswer extends CountedShape {
   readonly isNegative: boolean
 }
 
@@ -48,16 +64,24 @@ export class Tally {
   isRetired = false
   /** The number of intervals since the row was last reported under its own labels. */
   unreportedIntervals = Number.POSITIVE_INFINITY
+  /** One bit for each second of the interval in which an operation has failed. */
+  failedSeconds = 0
   #count = 0
   #failures = 0
   #tolerated = 0
+  #repeats = 0
+  #inThreads = 0
   #bytes = 0
+  /** The answers that have a shape, and the number of the latest one whose shape was counted. */
+  #drawn = 0
+  #lastDrawn = 0
   readonly #total = new DurationRecorder()
   #own: DurationRecorder | undefined
   #wait: DurationRecorder | undefined
   #errors: Map<string, CountedError> | undefined
   #exceptions: Map<string, CountedError> | undefined
   #answers: Map<string, CountedAnswer> | undefined
+  #shapes: Map<string, CountedShape> | undefined
   #slowest: WorkCell['slowest']
   #failedId: string | undefined
   #losses: Partial<Record<LossReason, number>> | undefined
@@ -85,6 +109,10 @@ export class Tally {
     this.#wait.add(ms)
   }
 
+  ranInThread(): void {
+    this.#inThreads++
+  }
+
   /** @param subject What failed, such as a message. Only the example names it. */
   failed(error: string, subject?: FailedSubject, times = 1): void {
     this.#failures += times
@@ -97,6 +125,27 @@ export class Tally {
 
   tolerated(): void {
     this.#tolerated++
+  }
+
+  repeated(): void {
+    this.#repeats++
+  }
+
+  /** Returns for how many answers the next one stands in the sample of shapes, which may be 0. */
+  drawShape(): number {
+    const weight = ++this.#drawn - this.#lastDrawn
+    // An odd gap does not keep step with something that happens to every second answer.
+    if (weight < ((this.#lastDrawn / SHAPE_GAP_DIVISOR) | 1)) return 0
+    this.#lastDrawn = this.#drawn
+    return weight
+  }
+
+  /** Returns the counters of a shape, or those of all further shapes if there is no room. */
+  shape(kind: string): CountedShape {
+    this.#shapes ??= new Map()
+    const hasRoom = this.#shapes.size < SHAPES_TRACKED_MAX || this.#shapes.has(kind)
+    const place = hasRoom ? kind : OTHER_SHAPE
+    return this.#shapes.getOrInsertComputed(place, () => ({ count: 0, tolerated: 0 }))
   }
 
   /** Returns the counters of a kind of answer. */
@@ -145,18 +194,19 @@ export class Tally {
     const wait = this.#wait?.peek()
     const isEmpty =
       this.#count + this.#failures + this.#tolerated === 0 && this.#losses === undefined
-    const answers = this.#answers && addedAnswers(undefined, Object.fromEntries(this.#answers))
-    if (isEmpty && wait === undefined && answers === undefined) return undefined
+    if (isEmpty && (wait ?? this.#answers ?? this.#shapes) === undefined) return undefined
     const total = this.#total.peek()
     const own = this.#own?.peek()
     return {
       count: this.#count,
       ...(this.#failures > 0 && { failures: this.#failures }),
       ...(this.#tolerated > 0 && { tolerated: this.#tolerated }),
+      ...(this.#repeats > 0 && { repeats: this.#repeats }),
       ...(this.#errors && { errors: mostFrequent(this.#errors) }),
       ...(this.#exceptions && { exceptions: mostFrequent(this.#exceptions) }),
-      ...(answers && { answers }),
+      ...this.#countedAnswers(),
       ...(wait && { wait }),
+      ...(this.#inThreads > 0 && { in_threads: this.#inThreads }),
       ...(total && { total }),
       ...(own && { own }),
       ...(this.#bytes > 0 && { bytes: this.#bytes }),
@@ -174,7 +224,12 @@ export class Tally {
     this.#total.reset()
     this.#count = 0
     this.#failures = 0
+    this.failedSeconds = 0
     this.#tolerated = 0
+    this.#repeats = 0
+    this.#inThreads = 0
+    this.#drawn = 0
+    this.#lastDrawn = 0
     this.#bytes = 0
     this.#slowest = undefined
     this.#failedId = undefined
@@ -182,9 +237,16 @@ export class Tally {
     this.#errors = undefined
     this.#exceptions = undefined
     this.#answers = undefined
+    this.#shapes = undefined
     this.#losses = undefined
     this.#lastError = undefined
     return cell
+  }
+
+  #countedAnswers(): Pick<WorkCell, 'answers' | 'shapes'> {
+    const answers = this.#answers && addedAnswers(undefined, Object.fromEntries(this.#answers))
+    const shapes = this.#shapes && addedShapes(undefined, Object.fromEntries(this.#shapes))
+    return { ...(answers && { answers }), ...(shapes && { shapes }) }
   }
 
   #addError(text: string, times: number): LastError | undefined {

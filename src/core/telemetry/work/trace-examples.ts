@@ -33,7 +33,7 @@ import { CollectionPauses } from './collection-pauses.ts'
 import { errorFingerprint, NAME_CHARACTERS_MAX } from './names.ts'
 import { EXAMPLE_MS_MIN, isSlow } from './span-filter.ts'
 import { plainSpan, withErrorsInForm } from './span-forms.ts'
-import { FairSpans, SizedList, SpanRing } from './span-stores.ts'
+import { FairSpans, SizedList, SpanIndex, SpanRing } from './span-stores.ts'
 import { SpanTap } from './span-tap.ts'
 import { UsualTimes } from './usual-times.ts'
 import type { WorkMeter } from './work-meter.ts'
@@ -73,6 +73,8 @@ const TRACE_SPANS_MAX = 200
 export class TraceExamples {
   /** Asks another node to keep a trace. It is set once the node has joined the fabric. */
   keepElsewhere: ((nodeId: string, ids: readonly string[]) => void) | undefined
+  /** Returns the ids of the nodes that may have served the HTTP requests to a host. */
+  serversOf: (host: string) => readonly string[] = () => []
   readonly tap: SpanTap
   readonly usual = new UsualTimes()
   readonly pauses = new CollectionPauses()
@@ -80,7 +82,8 @@ export class TraceExamples {
   readonly pinned = new Map<string, readonly KeptSpan[]>()
   readonly #clock: Clock
   readonly #errors: ErrorForms
-  readonly #recent = new SpanRing(RECENT_MAX)
+  readonly #recentById = new SpanIndex()
+  readonly #recent = new SpanRing(RECENT_MAX, this.#recentById)
   readonly #failed = new FairSpans(FAILED_MAX)
   /** Any stranger can cause refusals, so they cannot displace the traces of failures. */
   readonly #refused = new FairSpans(REFUSED_MAX)
@@ -155,8 +158,8 @@ export class TraceExamples {
     }
     this.tap.add(span)
     this.#recent.push(span)
-    const { error, id, ms, steps, subject } = span
-    const isAwaited = this.#awaited.has(id)
+    const { error, id, ms, step_id, steps, subject } = span
+    const isAwaited = this.#awaited.has(id) || (step_id !== undefined && this.#awaited.has(step_id))
     // A failed part of this span has already used the budget for it.
     const isExample = (isAwaited && error !== '') || this.#isExample(span)
     const isNotable =
@@ -200,7 +203,8 @@ export class TraceExamples {
 
   /** Returns the spans with these ids and all below them, in the form that any reader may see. */
   find(ids: readonly string[]): WorkSpan[] {
-    const spans = this.all().filter(({ subject }) => subject.kind !== 'step')
+    const spans = new SpanIndex()
+    for (const span of this.all()) if (span.subject.kind !== 'step') spans.add(span)
     return spansBelow(ids, spans).map((span) => plainSpan(this.shown(span)))
   }
 
@@ -268,14 +272,17 @@ export class TraceExamples {
 
   /** Keeps the spans with these ids and all the spans below them. */
   keep(ids: readonly string[]): void {
-    const spans = spansBelow(ids, this.#recent.all()).filter((span) => !this.#whole.has(span))
+    const spans = spansBelow(ids, this.#recentById).filter((span) => !this.#whole.has(span))
     for (const span of spans) {
       this.#whole.add(span)
       this.#store(span)
       if (span.error === '') this.#observer?.(span, '', true)
       for (const { id } of span.steps) if (id !== '') this.#awaited.add(id)
     }
-    const hops = spans.flatMap(({ forwarded }) => forwarded ?? [])
+    const served = spans
+      .flatMap(({ steps }) => steps.filter(({ id, summary }) => id !== '' && summary !== undefined))
+      .flatMap(({ id, name }) => this.serversOf(name).map((node_id) => ({ node_id, id })))
+    const hops = [...spans.flatMap(({ forwarded }) => forwarded ?? []), ...served]
     for (const [nodeId, calls] of Map.groupBy(hops, ({ node_id }) => node_id))
       this.keepElsewhere?.(
         nodeId,
@@ -349,10 +356,10 @@ export function idsBelow({ forwarded, steps }: WorkSpan): string[] {
 }
 
 /** Returns those of the spans that have one of the ids, or that are below one that has. */
-function spansBelow<Span extends WorkSpan>(ids: readonly string[], all: readonly Span[]): Span[] {
-  const found = new Set<Span>()
+function spansBelow(ids: readonly string[], all: SpanIndex): KeptSpan[] {
+  const found = new Set<KeptSpan>()
   for (let wanted = new Set(ids); wanted.size > 0 && found.size < TRACE_SPANS_MAX;) {
-    const spans = all.filter((span) => wanted.has(span.id) && !found.has(span))
+    const spans = [...wanted].flatMap((id) => all.named(id)).filter((span) => !found.has(span))
     for (const span of spans) found.add(span)
     wanted = new Set(spans.flatMap(idsBelow))
   }

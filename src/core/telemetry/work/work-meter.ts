@@ -1,6 +1,7 @@
 /** The handles through which work is recorded. Recording an operation allocates nothing. */
 import { copiedText, foldIds } from '../../base/index.ts'
 import type { LossReason, WorkLabels, WorkSpan } from '../../wire/index.ts'
+import { isShape } from './answers.ts'
 import type { KindRows } from './kind-rows.ts'
 import { NAME_CHARACTERS_MAX } from './names.ts'
 import type { NotedFailure } from './noted-failures.ts'
@@ -65,6 +66,7 @@ export class WorkMeter {
     const tally = this.#current(true)
     tally.count(1, 0)
     tally.failed(this.#rows.withheld(error), subject)
+    this.#rows.dateFailure(tally)
     if (totalMs !== undefined) tally.took(totalMs, nestedMs, 1)
   }
 
@@ -92,9 +94,26 @@ export class WorkMeter {
     return counted.isNegative
   }
 
-  /** Notes that the caller has succeeded despite a negative answer. */
-  toleratedAnswer(kind: string): void {
-    this.#current(false).answer(kind).tolerated++
+  /** Returns for how many answers the next one stands in the sample of shapes, which may be 0. */
+  drawShape(): number {
+    return this.#current(false).drawShape()
+  }
+
+  /** Counts a shape that has been drawn. */
+  answeredInShape(shape: string, weight: number): void {
+    this.#current(false).shape(shape).count += weight
+  }
+
+  /** Notes that the caller has succeeded after a negative answer, or one of this shape. */
+  toleratedAnswer(kind: string, times = 1): void {
+    const tally = this.#current(false)
+    const counted = isShape(kind) ? tally.shape(kind) : tally.answer(kind)
+    counted.tolerated += times
+  }
+
+  /** Notes that an operation repeats a failed or abandoned one. This does not count it. */
+  repeated(): void {
+    this.#current(true).repeated()
   }
 
   /** Notes the time and the cause of a failure. {@link failed} must follow, and counts it. */
@@ -106,6 +125,13 @@ export class WorkMeter {
   /** Records how long an operation waited before it began. This does not count the operation. */
   waited(ms: number): void {
     this.#current(false).waited(ms)
+  }
+
+  /** Like {@link waited}, for a call that has run in a worker thread. */
+  waitedForThread(ms: number): void {
+    const tally = this.#current(false)
+    tally.waited(ms)
+    tally.ranInThread()
   }
 
   /** Notes that the trace of an operation, which has just been recorded, was kept. */

@@ -6,6 +6,7 @@
 import { BoundedQueue, type Cancel, type Env, type ErrorForms } from '../../base/index.ts'
 import {
   type ResourceReading,
+  type ServedEdge,
   WORK_KINDS,
   type WorkChange,
   type WorkInterval,
@@ -14,11 +15,13 @@ import {
 } from '../../wire/index.ts'
 import { errorFormsOf } from '../errors/error-forms.ts'
 import { RecentErasures } from '../errors/recent-erasures.ts'
+import { nodeName } from '../node-name.ts'
 import { WaitSources } from '../waits/wait-sources.ts'
 import { CaseSamples } from './case-samples.ts'
 import { KindRows } from './kind-rows.ts'
 import { LOCAL_KINDS, type LocalKind, type TableKind } from './kinds.ts'
 import { type LevelReading, levelRows } from './levels.ts'
+import { BusyLoop } from './loop-waits.ts'
 import { WorkOrigins } from './origins.ts'
 import { RecentRows } from './recent-rows.ts'
 import { TraceExamples } from './trace-examples.ts'
@@ -35,17 +38,27 @@ const SERVED_KINDS: ReadonlySet<TableKind> = new Set(['call', 'route', 'message'
 const RECENT_KINDS = ['call', ...LOCAL_KINDS] as const
 
 export class WorkTable implements WorkFeed {
+  /** The service of the node, which labels all its rows and changes. */
+  readonly service: string | undefined
   readonly origins: WorkOrigins
   readonly examples: TraceExamples
   readonly cases: CaseSamples
   readonly waits: WaitSources
+  readonly busyLoop: BusyLoop
   readonly errors: ErrorForms
   readonly erasures: RecentErasures
+  /** Returns the name of the node with this id. The node replaces it once it knows others. */
+  nameOf: (nodeId: string) => string = (nodeId) => nodeName(undefined, nodeId)
+  /** Returns who has served the HTTP requests of this process. Its meters replace this. */
+  served: () => readonly ServedEdge[] = () => []
   readonly #env: Env
   readonly #nodeName: () => string
   readonly #rows = new Map<TableKind, KindRows>()
   /** They repeat the rows of their dependency, so they are reported apart. */
   readonly #statements: KindRows<'dependency'>
+  /** They repeat the rows of their callees, so they are reported apart. */
+  readonly #callerEnds: KindRows<'call'>
+  readonly #callerEndReaders = new Set<() => readonly LevelReading[]>()
   readonly #recent = new Map<TableKind, RecentRows>()
   readonly #resourceReaders = new Set<() => readonly ResourceReading[]>()
   readonly #levelReaders = new Set<() => readonly LevelReading[]>()
@@ -56,23 +69,27 @@ export class WorkTable implements WorkFeed {
   #cancelTimer: Cancel | undefined
   #hasServed = false
 
-  constructor(env: Env, nodeName: () => string) {
+  constructor(env: Env, nodeName: () => string, service?: string) {
+    this.service = service
     this.#env = env
     this.#nodeName = nodeName
     this.errors = errorFormsOf(env.log)
     for (const kind of [...WORK_KINDS, ...LOCAL_KINDS])
-      this.#rows.set(kind, new KindRows(kind, this.errors))
+      this.#rows.set(kind, new KindRows(kind, this.errors, env.clock))
     this.#statements = new KindRows('dependency', this.errors)
+    this.#callerEnds = new KindRows('call', this.errors)
     this.examples = new TraceExamples(env.clock, this.errors)
-    this.cases = new CaseSamples(env.clock, nodeName, this.errors)
+    this.cases = new CaseSamples(env.clock, nodeName, this.errors, service)
     this.waits = new WaitSources(env)
+    this.busyLoop = new BusyLoop(env)
     this.origins = new WorkOrigins(nodeName)
     for (const kind of RECENT_KINDS)
       this.#recent.set(kind, new RecentRows(env.clock, this.#rows.get(kind) as KindRows))
     this.erasures = new RecentErasures(env.clock)
     this.erasures.onErased((erased) => {
       const parts = [...this.#rows.values(), ...this.#recent.values(), this.#statements]
-      for (const part of [...parts, this.examples, this.cases]) part.eraseErrors(erased)
+      for (const part of [...parts, this.#callerEnds, this.examples, this.cases])
+        part.eraseErrors(erased)
     })
   }
 
@@ -112,6 +129,26 @@ export class WorkTable implements WorkFeed {
     return new WorkSeries(this.#statements, common, false)
   }
 
+  /** Like {@link series}, for the caller's end of calls. */
+  callerEndSeries(common: WorkLabels): WorkSeries {
+    return new WorkSeries(this.#callerEnds, common, false)
+  }
+
+  /** Like {@link addLevels}, for the calls whose callers are still waiting. */
+  addCallerEndLevels(read: () => readonly LevelReading[]): void {
+    this.#callerEndReaders.add(read)
+  }
+
+  /** Returns one bit for each second in which an operation of an interval's row has failed. */
+  failedSecondsOf({ cell, kind }: WorkRow): number | undefined {
+    return this.#rows.get(kind)?.failedSecondsOf(cell)
+  }
+
+  /** Returns the name of the node with this id, or that of this node. */
+  nameOfNode(nodeId: string | undefined): string {
+    return nodeId === undefined ? this.#nodeName() : this.nameOf(nodeId)
+  }
+
   /** Adds a source of resource readings, which is read at the end of each interval. */
   addResources(read: () => readonly ResourceReading[]): Cancel {
     this.#resourceReaders.add(read)
@@ -142,8 +179,13 @@ export class WorkTable implements WorkFeed {
    * @param at When it happened, in Unix seconds, if it was noticed later.
    */
   changed(what: Omit<WorkChange, 'at'>, at = this.#env.clock.wall()): void {
-    const labels = { node: this.#nodeName(), ...what.labels }
-    const change = { ...what, at, labels }
+    const node = this.#nodeName()
+    const placed = { ...what, at, labels: { node, ...what.labels } }
+    // A program that connects, or a queue that an operator pauses, is no part of the node's
+    // service.
+    const isOfNode =
+      what.labels.program === undefined && (what.kind === 'version' || !what.subjects)
+    const change = isOfNode && placed.labels.node === node ? this.#withService(placed) : placed
     this.#changes.push(change)
     for (const observer of this.#changeObservers) this.#guarded(() => observer(change))
   }
@@ -173,6 +215,7 @@ export class WorkTable implements WorkFeed {
       seconds: WORK_INTERVAL_SECONDS,
       rows: this.#takeRows(),
       ...this.#takeStatements(),
+      ...this.#takeCallerEnds([]),
       resources: [],
     }
   }
@@ -196,11 +239,15 @@ export class WorkTable implements WorkFeed {
     // A timer may fire slightly before the wall clock reaches the end of the interval.
     this.#beginInterval(now + 0.5)
     const levels = [...this.#levelReaders].flatMap((read) => this.#guarded(read) ?? [])
-    const rows = [...this.#takeRows(), ...levelRows(levels, this.#nodeName())]
+    const rows = [
+      ...this.#takeRows(),
+      ...levelRows(levels, this.#nodeName()).map((row) => this.#withService(row)),
+    ]
     this.examples.usual.add(rows)
     const interval = {
       ...{ start, seconds: WORK_INTERVAL_SECONDS, rows, resources: this.resources() },
       ...this.#takeStatements(),
+      ...this.#takeCallerEnds([...this.#callerEndReaders].flatMap((read) => read())),
     }
     for (const observer of this.#intervalObservers) this.#guarded(() => observer(interval))
   }
@@ -218,12 +265,25 @@ export class WorkTable implements WorkFeed {
       return rows
     }
     for (const kind of LOCAL_KINDS) take(kind)
-    return WORK_KINDS.flatMap(take)
+    return WORK_KINDS.flatMap(take).map((row) => this.#withService(row))
   }
 
   #takeStatements(): Pick<WorkInterval, 'statements'> {
-    const statements = this.#statements.take(this.#nodeName())
+    const statements = this.#statements.take(this.#nodeName()).map((row) => this.#withService(row))
     return statements.length === 0 ? {} : { statements }
+  }
+
+  #takeCallerEnds(open: readonly LevelReading[]): Pick<WorkInterval, 'callerEnds'> {
+    const node = this.#nodeName()
+    const callerEnds = [...this.#callerEnds.take(node), ...levelRows(open, node)]
+    return callerEnds.length === 0
+      ? {}
+      : { callerEnds: callerEnds.map((row) => this.#withService(row)) }
+  }
+
+  #withService<T extends { readonly labels: WorkLabels }>(one: T): T {
+    const { service } = this
+    return service === undefined ? one : { ...one, labels: { ...one.labels, service } }
   }
 
   /** Keeps a faulty reader or observer from affecting the others. */

@@ -38,6 +38,8 @@ export interface FrameEvents {
 
 export interface FrameLimits {
   readonly messageBytesMax: number
+  /** A message may exceed the limit by this much. No error mentions it. */
+  readonly toleratedBytes?: number
   readonly streamBytesMax: number
 }
 
@@ -155,7 +157,7 @@ export class FrameParser {
       this.#expecting = 'chunk-header'
       return
     }
-    if (length > this.limits.messageBytesMax)
+    if (length > this.limits.messageBytesMax + (this.limits.toleratedBytes ?? 0))
       this.#fail(new MessageTooLargeError(length, this.limits.messageBytesMax))
     if (length === 0) {
       this.#events.message(EMPTY)

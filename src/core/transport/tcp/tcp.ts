@@ -91,6 +91,7 @@ class TcpConnection extends SocketConnection implements FrameEvents, KeepAliveSu
   constructor(context: TransportContext, socket: Socket, init: ConnectionInit) {
     super(context, socket, lengthFraming, init)
     const { messageBytesMax, receivedBytesMax = messageBytesMax, streamBytesMax } = init.limits
+    const { toleratedBytes = 0 } = init.limits
     // A stream is one message in chunks, so the limit on a sender's messages also applies to its
     // streams.
     const streamMax =
@@ -98,7 +99,7 @@ class TcpConnection extends SocketConnection implements FrameEvents, KeepAliveSu
         ? streamBytesMax
         : Math.min(receivedBytesMax, streamBytesMax)
     this.#parser = new FrameParser(
-      { messageBytesMax: receivedBytesMax, streamBytesMax: streamMax },
+      { messageBytesMax: receivedBytesMax, toleratedBytes, streamBytesMax: streamMax },
       this,
     )
     socket.on('data', (piece: Buffer) => this.#received(piece))

@@ -79,6 +79,7 @@ export class WebSocketConnection extends SocketConnection implements KeepAliveSu
   roundTripMs: number | undefined = undefined
   readonly #ws: OwnedWebSocket
   #receivedBytesMax: number
+  #toleratedBytes: number
   #pingDueMs: number
   /**
    * The deadline for the pong to the last keep-alive ping. When no pong is awaited, the value is 0
@@ -101,6 +102,7 @@ export class WebSocketConnection extends SocketConnection implements KeepAliveSu
     this.pongTimeoutMs = init.pongTimeoutMs
     this.#ws = ws
     this.#receivedBytesMax = receivedBytesMaxOf(init.limits)
+    this.#toleratedBytes = init.limits.toleratedBytes ?? 0
     ws.connection = this
     const receiver = receiverOf(ws)
     if (receiver !== undefined) readAheadOf(receiver, this)
@@ -121,6 +123,7 @@ export class WebSocketConnection extends SocketConnection implements KeepAliveSu
 
   receiveUpTo(bytesMax: number): void {
     this.#receivedBytesMax = bytesMax
+    this.#toleratedBytes = 0
     limitPayload(this.#ws, bytesMax)
   }
 
@@ -241,7 +244,7 @@ export class WebSocketConnection extends SocketConnection implements KeepAliveSu
    * this text.
    */
   get tooLarge(): string {
-    return SIZE_LIMIT_TEXT.write(this.#receivedBytesMax)
+    return SIZE_LIMIT_TEXT.write(this.#receivedBytesMax - this.#toleratedBytes)
   }
 
   #recordRoundTrip(): void {
@@ -290,8 +293,9 @@ export class WebSocketConnection extends SocketConnection implements KeepAliveSu
 export function receivedBytesMaxOf({
   messageBytesMax,
   receivedBytesMax = messageBytesMax,
+  toleratedBytes = 0,
 }: Limits): number {
-  return receivedBytesMax
+  return receivedBytesMax + toleratedBytes
 }
 
 function onMessage(this: WebSocket, data: RawData, isBinary: boolean): void {

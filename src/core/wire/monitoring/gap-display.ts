@@ -1,30 +1,49 @@
 /** How the command line and the dashboard show the gaps of an answer. */
-import type { Gaps } from './management-gaps.ts'
+import type { DataGap, Gaps } from './management-gaps.ts'
 import type { OperationSeries, WorkLine, WorkOverTime } from './management-work.ts'
 
 type ChartSteps = Gaps & Pick<WorkOverTime, 'step_seconds' | 'times'>
 
-const SENTENCES_MAX = 5
-const REASONS: ReadonlyMap<string, string> = new Map([
-  ['down', 'is down or unreachable'],
-  ['stopped', 'has stopped'],
-  ['restarted', 'restarted without it'],
-  ['no_answer', 'did not answer'],
-  ['not_asked', 'was not asked in this large fabric'],
+const NAMES_MAX = 5
+const REASONS: ReadonlyMap<string, readonly [ofOne: string, ofSeveral: string]> = new Map([
+  ['down', ['is down or unreachable', 'are down or unreachable']],
+  ['stopped', ['has stopped', 'have stopped']],
+  ['restarted', ['restarted without it', 'restarted without it']],
+  ['no_answer', ['did not answer', 'did not answer']],
+  ['not_asked', ['was not asked in this large fabric', 'were not asked in this large fabric']],
 ])
 
-/** The sentences quote the names of nodes, so the caller must escape them. */
+type TimeText = (seconds: number) => string
+
+/** Returns one sentence for each reason. They quote names, so the caller must escape them. */
 export function gapSentences(
-  { gaps = [], more_gaps = 0 }: Gaps,
-  timeText: (seconds: number) => string,
+  { gaps = [], more_gaps: more = 0 }: Gaps,
+  timeText: TimeText,
 ): string[] {
-  const sentences = gaps.slice(0, SENTENCES_MAX).map(({ node, reason, since, until }) => {
-    const when = since < until ? ` from ${timeText(since)} to ${timeText(until)}` : ''
-    return `The data of ${node}${when} is missing, because the node ${REASONS.get(reason) ?? 'is unavailable'}.`
-  })
-  const more = gaps.length + more_gaps - sentences.length
+  const sentences = [...Map.groupBy(gaps, ({ reason }) => reason)].map(([reason, same]) =>
+    sentenceOf(reason, same, timeText),
+  )
   if (more === 0) return sentences
   return [...sentences, more === 1 ? 'There is 1 more gap.' : `There are ${more} more gaps.`]
+}
+
+function sentenceOf(reason: string, gaps: readonly DataGap[], timeText: TimeText): string {
+  const [ofOne, ofSeveral] = REASONS.get(reason) ?? ['is unavailable', 'are unavailable']
+  const nodes = [...new Set(gaps.map(({ node }) => node))].sort()
+  const why = nodes.length === 1 ? `the node ${ofOne}` : `the nodes ${ofSeveral}`
+  const more = nodes.length > NAMES_MAX ? [`${nodes.length - NAMES_MAX} more`] : []
+  const names = [...nodes.slice(0, NAMES_MAX), ...more]
+  const who = [names.slice(0, -1).join(', '), names.at(-1)].filter(Boolean).join(' and ')
+  const since = Math.min(...gaps.map((gap) => gap.since))
+  const until = Math.max(...gaps.map((gap) => gap.until))
+  if (since >= until) return `The data of ${who} is missing, because ${why}.`
+  const [first, last] = [timeText(since), timeText(until)]
+  // Each of several gaps may cover only a part of the time.
+  const what =
+    gaps.length === 1
+      ? `The data of ${who} from ${first} to ${last}`
+      : `Data of ${who} between ${first} and ${last}`
+  return `${what} is missing, because ${why}.`
 }
 
 /**

@@ -39,6 +39,7 @@ import { openWorkRow } from './management-waits.ts'
 import {
   listedChange,
   resourceRow,
+  systemMap,
   workCoverage,
   workEdge,
   workMoment,
@@ -243,7 +244,7 @@ export const managementAnswers = {
   '/profiles/{id}': answer({ profile }),
   '/work': answer({ ...workRange, work: list(workSummary) }),
   '/work/series': answer({ ...workSeries.properties }),
-  '/work/graph': answer({ ...workRange, edges: list(workEdge) }),
+  '/work/graph': answer({ ...workRange, edges: list(workEdge), map: optional(systemMap) }),
   '/work/changes': answer({ ...workCoverage, ...gapFields, changes: list(listedChange) }),
   '/work/open': answer({
     ...workCoverage,

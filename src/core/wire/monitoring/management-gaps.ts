@@ -6,6 +6,7 @@ const gap = record({
   node: text,
   node_id: text,
   cluster_id: text,
+  service: optional(text),
   /** `down`, `stopped`, `restarted`, `no_answer` or `not_asked`. Later releases may add others. */
   reason: text,
   since: time,

@@ -23,7 +23,7 @@ import {
 const compared = record({ before: amount, now: amount })
 const period = record({ since: time, until: time })
 /** Later releases may add kinds. The operation is empty for kinds that have only one. */
-const accountedWork = record({ kind: text, name: text, operation: text })
+const accountedWork = record({ kind: text, name: text, service: optional(text), operation: text })
 
 /**
  * What an account divides:
@@ -161,7 +161,7 @@ export const investigation = record({
   /** The effect and its deepest cause. */
   summary: text,
   /** It is null for a problem that names no work, and if there is no problem to investigate. */
-  subject: nullable(record({ kind: text, name: text })),
+  subject: nullable(record({ kind: text, name: text, service: optional(text) })),
   /** The problem with its finding, evidence, consequences and remedy. */
   problem: nullable(problem),
   onset: nullable(record({ at: time, source: oneOf(['problem', 'given', 'found'] as const) })),

@@ -7,6 +7,7 @@ import {
   list,
   nullable,
   oneOf,
+  optional,
   type ReadOnly,
   record,
   text,
@@ -15,6 +16,8 @@ import {
 
 export interface ReleaseQuestion {
   readonly release: string
+  /** It is needed if other services use the same name for releases that are deployed apart. */
+  readonly service?: string | undefined
   /** For this long after its start, a process may be slow. */
   readonly warmUpSeconds: number
   /** The release must have handled this many operations to be good. */
@@ -23,11 +26,13 @@ export interface ReleaseQuestion {
 
 export const RELEASE_CHECK_DEFAULTS = { warmUpSeconds: 60, operationsMin: 100 } as const
 
+const namedWork = record({ kind: text, name: text, service: optional(text) })
+
 const releaseFinding = record({
   /** The code of the doctor's rule or detector. */
   code: text,
   summary: text,
-  work: nullable(record({ kind: text, name: text })),
+  work: nullable(namedWork),
   since: time,
 })
 export type ReleaseFinding = ReadOnly<typeof releaseFinding>
@@ -61,7 +66,7 @@ export const releaseCheck = record({
   /** What began earlier, affects other releases too, or is too small to be a warning. */
   other_findings: list(releaseFinding),
   /** The work of which either release has done too little for a comparison. */
-  not_compared: list(record({ kind: text, name: text })),
+  not_compared: list(namedWork),
   /** The investigation of the first fault that has one. */
   investigation: nullable(investigation),
   ...workCoverage,

@@ -48,6 +48,8 @@ export const tracedWork = record({
   node: text,
   node_id: text,
   cluster_id: text,
+  /** The service of that node, if the fabric has several. */
+  service: optional(text),
   release: nullable(text),
   at: time,
   duration_ms: amount,

@@ -32,6 +32,7 @@ export const WORK_SPLITS = [
   'reason',
   'name',
   'statement',
+  'service',
 ] as const
 export type WorkSplit = (typeof WORK_SPLITS)[number]
 
@@ -48,7 +49,12 @@ export type WorkMeasure = (typeof WORK_MEASURES)[number]
 const perMeasure = <S>(schema: S) =>
   Object.fromEntries(WORK_MEASURES.map((name) => [name, schema])) as Record<WorkMeasure, S>
 
-const workSubject = { kind: oneOf(WORK_KINDS), name: text }
+const workSubject = {
+  kind: oneOf(WORK_KINDS),
+  name: text,
+  /** The service of a route. */
+  service: optional(text),
+}
 
 /** The numbers of some work over a range of time. Shares and durations of no work are null. */
 const workNumbers = record({
@@ -141,6 +147,7 @@ export const listedChange = record({
   summary: text,
   subjects: optional(list(record(workSubject))),
   labels: record({
+    service: optional(text),
     node: optional(text),
     program: optional(text),
     release: optional(text),
@@ -154,9 +161,34 @@ export const workEdge = record({
   /** `KIND:NAME`, where the kind is `program` or a kind of work. */
   from: text,
   to: text,
+  /** The service of an end that is a route. */
+  from_service: optional(text),
+  to_service: optional(text),
   ...workNumbers.properties,
 })
 export type WorkEdge = ReadOnly<typeof workEdge>
+
+const systemPlace = record({
+  /** `service:NAME`, or an end of the call graph. The edges of the map have it as their ends. */
+  id: text,
+  /**
+   * A `host` is outside the fabric. A `dependency` is measured under a name that is no address. A
+   * `function` is a place of its own only if its service is not known.
+   */
+  is: oneOf([
+    ...(['service', 'store', 'host', 'dependency'] as const),
+    ...(['queue', 'topic', 'function', 'program'] as const),
+  ] as const),
+  name: text,
+  /** For a service, how many of its instances are running now, and their releases. */
+  instances: optional(count),
+  releases: optional(list(text)),
+})
+export type SystemPlace = ReadOnly<typeof systemPlace>
+
+/** The services and what they use. An edge has the numbers that its caller has measured. */
+export const systemMap = record({ places: list(systemPlace), edges: list(workEdge) })
+export type SystemMap = ReadOnly<typeof systemMap>
 
 export const resourceRow = record({
   node: text,

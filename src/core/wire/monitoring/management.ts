@@ -90,6 +90,8 @@ export const nodeRow = record({
   version: nullable(text),
   /** The release of the application that runs the node, if it names one. */
   release: optional(nullable(text)),
+  /** The service that the node is an instance of, or null if it names none. */
+  service: optional(nullable(text)),
   /** Whether `messages_waiting` counts queues that the whole cluster shares. */
   shares_queues: optional(flag),
   /** When the node was last seen alive. */
@@ -209,6 +211,8 @@ const problemWork = record({
   /** A kind of work. Later releases may add kinds. */
   kind: text,
   name: text,
+  /** The service of a route. */
+  service: optional(text),
   /** The operation that got worse, for kinds that have several. */
   operation: optional(text),
   /** The label by which the work is best split, such as `release` or `reason`. */
@@ -227,13 +231,42 @@ const problemWork = record({
 })
 export type ProblemWork = ReadOnly<typeof problemWork>
 
+/** One piece of work on the way from an entry of the system to the origin of a problem. */
+const pathStep = record({
+  /** A kind of work. Later releases may add kinds. */
+  kind: text,
+  name: text,
+  /** The service that does the work. Stores and outside hosts have none. */
+  service: optional(text),
+})
+export type PathStep = ReadOnly<typeof pathStep>
+
+export const ORIGIN_KINDS = ['work', 'link', 'instance', 'load', 'undecided'] as const
+
+const problemOrigin = record({
+  /**
+   * - `work`: the last step of the path, by its own code or because it is a store or a host.
+   * - `link`: the way between the last two steps.
+   * - `instance`: a process in which the last step runs, and which is down or too busy.
+   * - `load`: more requests arrive at the first step, and the last one cannot bear them.
+   * - `undecided`: the evidence fits several `candidates`.
+   */
+  is: oneOf(ORIGIN_KINDS),
+  /** The place of the fault. For an instance, only its `service` says where that is. */
+  step: pathStep,
+  candidates: optional(list(pathStep)),
+})
+export type ProblemOrigin = ReadOnly<typeof problemOrigin>
+
 /** A secondary fault that a problem causes. */
 export const consequence = record({
   code: text,
   summary: text,
   subjects: list(subject),
   /** The work that has become worse, if a detector has found that. */
-  work: optional(record({ kind: text, name: text, operation: optional(text) })),
+  work: optional(
+    record({ kind: text, name: text, service: optional(text), operation: optional(text) }),
+  ),
   /** Other measured work that its summary reports to be in trouble. */
   related_work: optional(record({ kind: text, name: text })),
 })
@@ -293,6 +326,10 @@ export const problem = record({
   work: optional(problemWork),
   /** Other measured work that the problem reports to be in trouble, such as the database. */
   related_work: optional(record({ kind: text, name: text })),
+  /** The work from the most harmed entry down to the fault. Each step uses the next one. */
+  path: optional(list(pathStep)),
+  /** Where on that path the fault is. */
+  origin: optional(problemOrigin),
   /** The id of a profile that names the code at fault. Operators read it at `/profiles/{id}`. */
   profile: optional(text),
   /** The ids of a bad and a good trace of the work, which `/timelines/{id}?whole=true` opens. */

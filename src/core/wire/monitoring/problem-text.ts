@@ -1,5 +1,6 @@
 /** Chooses what a reader sees first of a problem. The dashboard imports this file too. */
 import type { Problem } from './management.ts'
+import { hasServices } from './work-kinds.ts'
 
 type Statement = Problem['consequences'][number]
 
@@ -24,6 +25,17 @@ const TROUBLES: ReadonlyMap<string, string> = new Map([
 /** Returns what users lose, followed by its cause. */
 export function headlineOf({ impact, summary }: Pick<Problem, 'impact' | 'summary'>): string {
   return impact ? `${impact} ${summary}` : summary
+}
+
+/**
+ * Returns the path as a line of text, or no line if it has only the work that the summary names.
+ */
+export function pathLines({ path = [] }: Pick<Problem, 'path'>): string[] {
+  const namesServices = hasServices(path)
+  const steps = path.map(({ name, service }) =>
+    namesServices && service ? `${service} ${name}` : name,
+  )
+  return steps.length < 2 ? [] : [steps.join(' → ')]
 }
 
 export function firstSentence(text: string): string {
@@ -57,6 +69,9 @@ function isInHeadline({ code, summary, work }: Statement, problem: Problem): boo
 /** The runs, attempts and steps of a workflow have its queue in common. */
 function topicOf({ code, subjects: [first], summary, work }: Statement): string {
   const trouble = TROUBLES.get(code)
-  const name = first?.kind === 'queue' ? `queue ${first.id}` : work && `${work.kind} ${work.name}`
+  const name =
+    first?.kind === 'queue'
+      ? `queue ${first.id}`
+      : work && `${work.kind} ${work.name} ${work.service}`
   return trouble === undefined || name === undefined ? summary : `${trouble} ${name}`
 }

@@ -50,7 +50,8 @@ function isOfCheckout(line: string): boolean {
 }
 
 function folderOfSources(): string {
-  const [, frame = ''] = String(new Error('here').stack).split('\n')
+  // biome-ignore lint/suspicious/useErrorMessage: the preload would report it as a route's error
+  const [, frame = ''] = String(new Error().stack).split('\n')
   const found = OWN_FOLDER.exec(frame)
   return found === null ? '' : frame.slice(frame.indexOf('(') + 1, found.index + found[0].length)
 }

@@ -12,6 +12,11 @@ interface Repeats {
   readonly longest_ms: number
 }
 
+interface Branch {
+  readonly row: TraceRow
+  readonly below: Branch[]
+}
+
 /** Two equal requests are easier to read in their order. */
 const FOLDED_MIN = 3
 const PHASES = [
@@ -20,23 +25,58 @@ const PHASES = [
   ['tls_ms', 'TLS'],
 ] as const
 
-/** Equal requests of one parent become one row, in the place of the first. */
+/**
+ * Equal requests of one parent become one row, in the place of the first. Below it is what the
+ * slowest of them has caused in other services.
+ */
 export function traceRows(spans: readonly CallSpan[]): TraceRow[] {
-  const groups = new Map<string, TraceRow[]>()
-  const parents: number[] = []
-  const grouped = withUnlisted(spans).map((row, index) => {
-    const { answer = '', depth, error, name, summary } = row
-    parents[depth] = index
-    const key = JSON.stringify(summary ? [parents[depth - 1], name, summary, answer, error] : index)
+  const roots: Branch[] = []
+  const open: Branch[] = []
+  for (const row of withUnlisted(spans)) {
+    while ((open.at(-1)?.row.depth ?? -1) >= row.depth) open.pop()
+    const branch = { row, below: [] }
+    const siblings = open.at(-1)?.below ?? roots
+    siblings.push(branch)
+    open.push(branch)
+  }
+  return foldedSiblings(roots)
+}
+
+function foldedSiblings(siblings: readonly Branch[]): TraceRow[] {
+  const kindOf = ({ row: { answer = '', error, name, summary } }: Branch, index: number) =>
+    JSON.stringify(summary ? [name, summary, answer, error] : index)
+  const effectOf = (branch: Branch) =>
+    JSON.stringify([branch.below[0]?.row.name, errorsBelow(branch)])
+  // A request whose callee has kept no span is taken to be like the first that has gone well.
+  const usual = new Map<string, string>()
+  for (const [index, branch] of siblings.entries()) {
+    const kind = kindOf(branch, index)
+    const isWell = branch.below.length > 0 && errorsBelow(branch).length === 0
+    if (isWell && !usual.has(kind)) usual.set(kind, effectOf(branch))
+  }
+  const groups = new Map<string, Branch[]>()
+  const grouped = siblings.map((branch, index) => {
+    const kind = kindOf(branch, index)
+    const key = kind + (branch.below.length > 0 ? effectOf(branch) : (usual.get(kind) ?? ''))
     const group = groups.get(key) ?? []
     groups.set(key, group)
-    group.push(row)
-    return { row, group }
+    group.push(branch)
+    return { branch, group }
   })
-  return grouped.flatMap(({ group, row }) => {
-    if (group.length < FOLDED_MIN && group.every(({ repeats }) => !repeats)) return [row]
-    return row === group[0] ? [folded(group)] : []
+  return grouped.flatMap(({ branch, group }) => {
+    const rows = group.map(({ row }) => row)
+    if (rows.length < FOLDED_MIN && rows.every(({ repeats }) => !repeats))
+      return [branch.row, ...foldedSiblings(branch.below)]
+    if (branch !== group[0]) return []
+    const [slowest] = group
+      .filter(({ below }) => below.length > 0)
+      .sort((a, b) => b.row.duration_ms - a.row.duration_ms)
+    return [folded(rows), ...foldedSiblings(slowest?.below ?? [])]
   })
+}
+
+function errorsBelow({ below }: Branch): string[] {
+  return below.flatMap((one) => [...(one.row.error ? [one.row.error] : []), ...errorsBelow(one)])
 }
 
 /** Returns what a row has done, such as `12 × SELECT orders`. */

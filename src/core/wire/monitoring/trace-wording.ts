@@ -45,10 +45,14 @@ const VERBS: Readonly<Record<TracedWork['outcome'], string>> = {
 }
 
 export function traceHeadline(work: TracedWork, timeText: TimeText): string {
-  const { at, duration_ms, name, node, outcome, release, usual_ms } = work
+  const { at, duration_ms, node, outcome, release, usual_ms } = work
   const usual = usual_ms === undefined ? '' : ` It usually takes ${traceDuration(usual_ms)}.`
   const where = `on ${node}${release === null ? '' : ` (release ${release})`}`
-  return `${name} ${VERBS[outcome]} ${traceDuration(duration_ms)}, at ${timeText(at)} ${where}.${usual}`
+  return `${tracedName(work)} ${VERBS[outcome]} ${traceDuration(duration_ms)}, at ${timeText(at)} ${where}.${usual}`
+}
+
+export function tracedName({ name, service }: Pick<TracedWork, 'name' | 'service'>): string {
+  return service === undefined ? name : `${name} of ${service}`
 }
 
 export function traceDuration(ms: number): string {

@@ -32,6 +32,17 @@ export const FIRST_BYTE = 'first_byte'
 /** The operation of the rows that count a dependency's requests again, by their statement. */
 export const STATEMENT = 'statement'
 
+/** The operation of the rows that count calls again, as their caller has seen them. */
+export const ASKED = 'asked'
+
+/** The operation of the rows that count the calls whose caller is still waiting. */
+export const UNANSWERED = 'unanswered'
+
+/** Returns whether a row is the caller's end of calls that their callee counts too. */
+export function isCallerEnd(kind: string, operation: string | undefined): boolean {
+  return kind === 'call' && (operation === ASKED || operation === UNANSWERED)
+}
+
 /** The value of the label `reason` for a run that is ready. */
 export const WAIT_FOR_WORKER = 'a worker'
 /** The values of the label `reason` for waits that the application or an operator asked for. */
@@ -105,6 +116,21 @@ export const OWN_DATABASE = 'PostgreSQL'
 /** Returns whether the paths under `/work` show this kind and operation without `all=true`. */
 export function isBasicWork(kind: string, operation: string | undefined): boolean {
   return operation !== OPEN_WORK && BASIC_KINDS.some((known) => known === kind)
+}
+
+/** Returns whether there are several services. If there is only one, no text needs to name it. */
+export function hasServices(
+  all: Iterable<{
+    readonly service?: string | null | undefined
+    readonly labels?: { readonly service?: string | undefined }
+  }>,
+): boolean {
+  const services = new Set<string>()
+  for (const one of all) {
+    const service = one.service ?? one.labels?.service
+    if (service && services.add(service).size > 1) return true
+  }
+  return false
 }
 
 /** Returns whether a row is about a server's connection pool, and not about the requests to it. */

@@ -60,3 +60,14 @@ export function answersText({ answers = [], count }: WorkNumbers): string {
 export function rounded(value: number): number {
   return value >= 100 ? Math.round(value / 10) * 10 : Number(value.toPrecision(2))
 }
+
+export function placeNoun({ is }: { readonly is: string }): string {
+  return is === 'host' ? 'outside host' : is
+}
+
+/** The map of one service would only repeat its call graph. */
+export function isOfSeveralServices(map: {
+  readonly places: readonly { readonly is: string }[]
+}): boolean {
+  return map.places.filter(({ is }) => is === 'service').length > 1
+}

@@ -12,6 +12,8 @@ export const OTHER_WORK = '(other)'
 export interface WorkSubject {
   readonly kind: WorkKind
   readonly name: string
+  /** A route belongs to its service. A row has it as a label, so read it with `identityOf`. */
+  readonly service?: string | undefined
 }
 
 /** The dimensions by which a subject is broken down. A row has only those that apply to it. */
@@ -24,19 +26,34 @@ export interface WorkLabels {
   readonly operation?: string
   /** The name of the node that recorded the row. */
   readonly node?: string
+  /** The service of the node that recorded the row. */
+  readonly service?: string
   /** The version of the function. */
   readonly version?: string
   /** The release of the application that did the work, if it names one. */
   readonly release?: string
   /** The program that did the work or asked for it, such as a consumer or a publisher. */
   readonly program?: string
+  /** The service of that program, if it is a node's own. */
+  readonly program_service?: string
   /**
    * The work inside which this work was started, as `KIND:NAME`, such as `call:checkout` or
-   * `message:orders`. These labels are the edges of the call graph.
+   * `message:orders`. A route also names its service, as in `route@shop:GET /cart`. These labels
+   * are the edges of the call graph.
    */
   readonly caller?: string
+  /** For the caller's end of a call, the name of the node that was asked. */
+  readonly callee?: string
+  /**
+   * For a route, the name of the `dependency` under which its caller has recorded the same
+   * requests, such as the address of a balancer. It is absent unless the caller is a member of the
+   * fabric.
+   */
+  readonly via?: string
   /** The name of the node at which a call entered the fabric. */
   readonly entry?: string
+  /** The cluster of that node, if it is not that of the recording node. */
+  readonly entry_cluster?: string
   /** The fairness key of a message, or the credential of a call whose program uses several. */
   readonly key?: string
   /**
@@ -73,12 +90,14 @@ export interface ErrorCount {
   readonly owner?: readonly string[] | undefined
 }
 
-/** The answers of a dependency by their kind, such as `HTTP 404`, `no row` or `nil`. */
+/** The answers of a dependency by their kind, such as `HTTP 404` or `no row`, or by their shape. */
 export type AnswerCounts = Readonly<Record<string, AnswerCount>>
 
 interface AnswerCount {
   readonly count: number
-  /** For a negative answer, how often the work that had asked has succeeded all the same. */
+  /**
+   * For a negative answer or a shape, how often the work that had asked has succeeded all the same.
+   */
   readonly tolerated?: number
 }
 
@@ -89,14 +108,20 @@ export interface WorkCell {
   readonly failures?: number
   /** The failures of a dependency after which the work that had asked for it has succeeded. */
   readonly tolerated?: number
+  /** The operations that repeated a failed or abandoned one within the same run of their caller. */
+  readonly repeats?: number
   /** The answers that were no failures, as far as their kind is known. */
   readonly answers?: AnswerCounts
+  /** The same answers by the shape of their content, as far as that is known. */
+  readonly shapes?: AnswerCounts
   /** The most frequent failures, by a fingerprint that leaves out ids and numbers. */
   readonly errors?: Readonly<Record<string, ErrorCount>>
   /** The exceptions behind the refusals of a route. Only investigations read them. */
   readonly exceptions?: Readonly<Record<string, ErrorCount>>
   /** The time before the work began, such as the time that a message spent in its queue. */
   readonly wait?: Durations
+  /** The calls that ran in worker threads. Their wait is that for a thread, and part of `total`. */
+  readonly in_threads?: number
   /** The time from the beginning of the work to its end, or to the first part of a stream. */
   readonly total?: Durations
   /** The total time without nested calls. It is absent if no operation made a nested call. */
@@ -119,9 +144,21 @@ export interface WorkCell {
   readonly readings?: number
   /** The age of the oldest thing that `level` counts. */
   readonly oldest_ms?: number
+  /**
+   * An estimate of the operations whose history was lost. Only rates include it. It is set when
+   * the answers of nodes are added up, and is never sent or stored.
+   */
+  readonly unseen?: number
 }
 
-export interface WorkRow extends WorkSubject {
+/** A service that has received the requests of some work to the dependency `via`. */
+export interface ServedEdge {
+  readonly via: string
+  readonly caller?: string | undefined
+  readonly service: string
+}
+
+export interface WorkRow extends Omit<WorkSubject, 'service'> {
   readonly labels: WorkLabels
   readonly cell: WorkCell
 }
@@ -151,6 +188,8 @@ export interface WorkInterval {
   readonly rows: readonly WorkRow[]
   /** These repeat the work of some of the rows, so only the history reads them. */
   readonly statements?: readonly WorkRow[]
+  /** The calls that work has made here, as it has seen them. Their callees count them too. */
+  readonly callerEnds?: readonly WorkRow[]
   /** Read at the end of the interval. */
   readonly resources: readonly ResourceReading[]
 }
@@ -166,7 +205,7 @@ export interface WorkChange {
   /** The work that it touched directly. Without subjects, it touched all work with its labels. */
   readonly subjects?: readonly WorkSubject[]
   /** Where it happened, and the version or release that it brought. */
-  readonly labels: Pick<WorkLabels, 'node' | 'program' | 'release' | 'version'>
+  readonly labels: Pick<WorkLabels, 'node' | 'program' | 'release' | 'service' | 'version'>
   /** For a `stop`, the time of the start that it ends. */
   readonly startedAt?: number
   /** The section of the settings that it concerns, such as `rpc`, which limits its effects. */
@@ -189,6 +228,11 @@ export interface WorkSpan {
   /** Empty if it succeeded. */
   readonly error: string
   readonly steps: readonly NestedStep[]
+  /**
+   * For an HTTP request, the id of the step that has sent it, by the request's own word. The id of
+   * a step cannot be guessed, so a false one leads nowhere.
+   */
+  readonly step_id?: string | undefined
   /** Set if another node ran the call, which knows it by another id. */
   readonly forwarded?: { readonly node_id: string; readonly id: string } | undefined
 }

@@ -4,6 +4,12 @@
  * node that knows it cuts it off first, so that the rest of the frame keeps its fast path.
  */
 
+/**
+ * The room that a node gives a client's frame beyond its limit. It is for this member, and for the
+ * trace and the time that go with it, which the application has not asked for.
+ */
+export const WORK_MEMBERS_BYTES = 400
+
 const START = ',"within":["'
 const END = '"]}'
 const LABEL_CHARACTERS_MAX = 200

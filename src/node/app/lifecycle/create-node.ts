@@ -22,6 +22,7 @@ import { contractRule } from '../../../core/client/check-options.ts'
 import type { Api, WhereNamed } from '../../../core/client/contract/api-types.ts'
 import type { Contract } from '../../../core/client/contract/contract.ts'
 import { ownProgram, releaseIn } from '../../../core/platform/program-name.ts'
+import { serviceOfProgram } from '../../../core/platform/service-name.ts'
 import {
   camelCase,
   type OperatorInput,
@@ -249,6 +250,8 @@ async function assemble(
       createMeters,
       release:
         settings.release ?? (network === undefined ? releaseIn(deps.environment) : undefined),
+      service:
+        settings.service ?? (network === undefined ? serviceOfProgram(process.argv[1]) : undefined),
       program: network === undefined ? ownProgram().program : undefined,
       contract,
       keyring: createKeyring(env, deps.encryption),

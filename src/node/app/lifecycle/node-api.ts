@@ -12,10 +12,11 @@ import type { Call, CallMiddleware, FunctionOptions } from '../../../core/rpc/in
 import type { Settings, SettingsFormat } from '../../../core/settings/index.ts'
 import type { ApplicationLogger, LogSink, WorkFeed } from '../../../core/telemetry/index.ts'
 import type { Network } from '../../../core/transport/index.ts'
-import type { GoodbyeReason, Message, Problem } from '../../../core/wire/index.ts'
+import type { Alert, GoodbyeReason, Message, Problem } from '../../../core/wire/index.ts'
 import type { ServerMethods } from '../../../jobs/api/server-methods.ts'
 import type { EncryptionOptions } from '../../../jobs/encryption/index.ts'
 import type { ManagementViews } from '../../../observe/http-api/index.ts'
+import type { Meters } from '../../../observe/recording/index.ts'
 import type { Anywhere } from '../../client/anywhere.ts'
 import type { Client } from '../../client/api.ts'
 import type { Explainer, NodeFacts } from '../../diagnosis/index.ts'
@@ -189,7 +190,7 @@ export interface Node extends NamedSystems, Presence, ServerMethods {
    */
   call(fun: string, ...args: readonly unknown[]): Promise<unknown>
   call<T>(fun: string, ...args: readonly unknown[]): Promise<T>
-  /** Like `call`, with options that specify more than the function's name. */
+  /** Like `call`, with options such as a version or a timeout. */
   callWith(options: CallOptions, fun: string, ...args: readonly unknown[]): Promise<unknown>
   callWith<T>(options: CallOptions, fun: string, ...args: readonly unknown[]): Promise<T>
   /**
@@ -306,6 +307,17 @@ export interface Node extends NamedSystems, Presence, ServerMethods {
    * @internal
    */
   debugWork(): WorkFeed
+  /**
+   * Returns the node's meters, or undefined if it has no monitoring. A simulated node does not
+   * watch its process, so a test tells them about its requests.
+   * @internal
+   */
+  debugMeters(): Meters | undefined
+  /**
+   * Returns the firing alerts, or undefined if the node has no monitoring.
+   * @internal
+   */
+  debugAlerts(): readonly Alert[] | undefined
   /**
    * Returns what the management API reads, or undefined if the node has no monitoring.
    * @internal

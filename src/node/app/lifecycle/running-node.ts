@@ -34,6 +34,7 @@ import {
 import type { ContractChecks } from '../../../core/client/contract/checks.ts'
 import type { Contract } from '../../../core/client/contract/contract.ts'
 import { OperationRefusedError } from '../../../core/client/errors.ts'
+import { withKeptTrace } from '../../../core/client/traced-call.ts'
 import { loopIdleClock } from '../../../core/platform/runtime.ts'
 import type { TopicExplanation } from '../../../core/pubsub/index.ts'
 import {
@@ -58,6 +59,7 @@ import {
   type SocketNetwork,
 } from '../../../core/transport/index.ts'
 import {
+  type Alert,
   copyValue,
   type GoodbyeReason,
   InvalidOptionError,
@@ -147,7 +149,8 @@ import { tokenHolders } from './token-holders.ts'
 /** The maximum number of calls that may wait for a worker thread. */
 const WORKER_QUEUE_MAX = 1000
 
-export interface NodeInit extends Omit<HostDeps, 'isFromWeb' | 'isGiven' | 'nodeId' | 'tracer'> {
+export interface NodeInit
+  extends Omit<HostDeps, 'httpTracer' | 'isFromWeb' | 'isGiven' | 'nodeId' | 'tracer'> {
   readonly warnings: readonly string[]
   readonly given: GivenSettings
   readonly log: Log
@@ -217,7 +220,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#tracing = createNodeTracing({ env, settings, nodeId })
     const isFromWeb = (connectionId: string) => this.#web.has(connectionId)
     const isGiven = (setting: string) => init.given.originOf([setting]) !== null
-    const host = new NodeHost({ ...init, isFromWeb, isGiven, nodeId, tracer: this.#tracing.tracer })
+    const { httpTracer, tracer } = this.#tracing
+    const host = new NodeHost({ ...init, httpTracer, isFromWeb, isGiven, nodeId, tracer })
     this.#host = host
     this.#tokens = host.systems.of(tokensSystem).api as NodeTokens
     log.onLost(() => host.refusals.record('output', 'log', 'log'))
@@ -241,9 +245,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       queueMax: WORKER_QUEUE_MAX,
       log: env.log,
     })
-    const ownCalls = createOwnCalls(host.executor, env.random, settings.clusterId, (caller) =>
-      host.originWithin(caller),
-    )
+    const ownCalls = createOwnCalls(host, settings.clusterId)
     this.#client = createProgramClient(host, init.network === undefined, init.contract)
     this.#contract = new ReloadedContract(
       init.contract,
@@ -270,9 +272,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       : []
     const problems = problemsFunction({
       clock: env.clock,
-      examined: () =>
-        this.#monitoring?.ifLoaded?.problems.own() ??
-        (this.#fabric && this.#diagnosis.get().examine()),
+      latest: () => this.#monitoring?.ifLoaded?.problems.own(),
+      examined: () => this.#fabric && this.#diagnosis.get().examine(),
       cases: () => this.#monitoring?.ifLoaded?.compared,
       authorize,
     })
@@ -358,8 +359,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       })
     }
     return {
-      invoke: (args, call) =>
-        this.#workers.run(worker, args, call.signal, (call as RunningCall).meter),
+      invoke: (args, call) => this.#workers.run(worker, args, call.signal, call as RunningCall),
     }
   }
 
@@ -404,8 +404,9 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return this.#state
   }
 
-  publish(topic: string, payload: unknown, headers?: Readonly<Record<string, unknown>>): number {
+  publish(topic: string, payload: unknown, given?: Readonly<Record<string, unknown>>): number {
     const { checks, valueWarnings } = this.#client
+    const headers = withKeptTrace(given)
     valueWarnings.sample('an event on', topic, payload)
     if (checks === undefined) return this.#host.publications.own(topic, payload, headers)
     return this.#publishChecked(checks, topic, payload, headers)
@@ -418,7 +419,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       )
     const { checks, valueWarnings } = this.#client
     const [topic, payload] = event
-    const headers = copyValue(event[2])
+    const headers = withKeptTrace(copyValue(event[2]))
     valueWarnings.sample('an event on', topic, payload)
     const publish = (kept: unknown) => this.#host.publications.ownAwaited(topic, kept, headers)
     const refusal = await (checks ? checks.publishing(topic, payload, publish) : publish(payload))
@@ -604,6 +605,14 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return this.#host.work
   }
 
+  debugMeters(): NodeHost['meters'] {
+    return this.#host.meters
+  }
+
+  debugAlerts(): readonly Alert[] | undefined {
+    return this.#monitoring?.ifLoaded?.views().alerts?.active()
+  }
+
   debugSnapshot(): DebugSnapshot | undefined {
     return this.#fabric && debugSnapshot(this.#fabric, this.settings.name)
   }
@@ -707,7 +716,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   async #watchProcess(): Promise<void> {
-    const { meters } = this.#host
+    const { callMeters, meters } = this.#host
+    if (callMeters !== undefined) meters?.watchClients(callMeters.callerEnds)
+    const readIdleMs = loopIdleClock()
+    if (readIdleMs !== undefined) meters?.watchLoop(readIdleMs)
     if (this.settings.detectDependencies) {
       meters?.dependencies.watchProcess()
       meters?.watchRuntime()

@@ -1,5 +1,6 @@
 /** Reads and writes the bodies of the Fetch API. */
 import { isUtf8 } from 'node:buffer'
+import { WORK_MEMBERS_BYTES } from '../../../core/wire/index.ts'
 import { GatewayError } from './gateway-answers.ts'
 import type { OutputStream } from './output-stream.ts'
 
@@ -12,10 +13,11 @@ export async function bodyOf({ body, headers }: Request, bytesMax: number): Prom
       'unsupported_type',
       'send the body as Content-Type: application/json',
     )
-  const whole = await readUpTo(body ?? [], bytesMax).catch(() => undefined)
+  const takenBytesMax = bytesMax + WORK_MEMBERS_BYTES
+  const whole = await readUpTo(body ?? [], takenBytesMax).catch(() => undefined)
   if (whole === undefined)
     throw new GatewayError(400, 'invalid_body', 'the body was cut off, or has been read already')
-  if (whole.length > bytesMax)
+  if (whole.length > takenBytesMax)
     throw new GatewayError(
       413,
       'body_too_large',

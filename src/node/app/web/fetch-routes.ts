@@ -1,7 +1,7 @@
 /** The routes of `createHandler`. Each request is authenticated by itself, and keeps no state. */
 
 import type { Logins } from '../../../cluster/users/index.ts'
-import { closeScope, currentScope, unlessAborted } from '../../../core/base/index.ts'
+import { callingWork, closeScope, currentScope, unlessAborted } from '../../../core/base/index.ts'
 import { resultIn } from '../../../core/rpc/index.ts'
 import { type AccessRequest, clientUsesTls } from '../../../core/transport/index.ts'
 import { encodeJson, FrameError } from '../../../core/wire/index.ts'
@@ -165,7 +165,7 @@ function wrongMethod(allowed: string): Response {
 /** Long polls and streams would look like a route of the application that hangs. */
 function leaveRoute(): void {
   const scope = currentScope()
-  if (scope?.site?.label.startsWith('route:')) closeScope(scope)
+  if (scope?.site && callingWork(scope.site.label).kind === 'route') closeScope(scope)
 }
 
 /** The Fetch API does not say who has sent a request, and any client can forge the headers. */

@@ -29,14 +29,12 @@ export class GatewayDocument {
     title: string | undefined,
     needsToken: boolean,
   ) {
-    const { env, executor, settings } = host
+    const { settings } = host
     this.#host = host
     this.#functions = functions
     this.#needsToken = needsToken
     this.#title = title ?? settings.clusterId
-    this.#call = createOwnCalls(executor, env.random, settings.clusterId, (caller) =>
-      host.originWithin(caller),
-    )
+    this.#call = createOwnCalls(host, settings.clusterId)
   }
 
   /**

@@ -1,4 +1,4 @@
-/** What nodes send to the judges of their work. Both messages are checked when they arrive. */
+/** What nodes send to the judges of their work. The messages are checked when they arrive. */
 import { factsOf } from '../../../core/telemetry/index.ts'
 import {
   WORK_KINDS,
@@ -7,7 +7,7 @@ import {
   type WorkRow,
 } from '../../../core/wire/index.ts'
 import type { SavedLedger, SavedWatch } from '../../../observe/diagnosis/index.ts'
-import { type Entry, NOTHING } from '../../../observe/diagnosis/index.ts'
+import { type Entry, NOTHING, SERVED } from '../../../observe/diagnosis/index.ts'
 
 /** One node's rows of one interval, for the subjects that the receiver owns. */
 export interface RowBatch {
@@ -22,6 +22,12 @@ export interface RowBatch {
   /** What the children of those subjects have done there. Absent if there are none. */
   readonly children?: readonly Entry[]
   readonly changes: readonly WorkChange[]
+  /** Set if the sender's event loop was delayed, which slows all that it measures. */
+  readonly is_busy?: boolean
+  /**
+   * The kinds of the servers in these rows, such as `Redis`, by address. The judge may use none.
+   */
+  readonly products?: Readonly<Record<string, string>>
 }
 
 /** Baselines for the next owner of their subjects. */
@@ -33,7 +39,10 @@ export interface BaselineHandover {
   readonly changes: readonly WorkChange[]
 }
 
-const { listOf, mapOf, number, optional, record, text, time } = factsOf
+/** A node sends each other cluster the callee's end of this many edges in an interval. */
+export const FAR_ENDS_MAX = 1_000
+
+const { flag, listOf, mapOf, number, optional, record, text, time } = factsOf
 const wrongUnless = (isRight: boolean): string | undefined => (isRight ? undefined : '')
 const amount = (value: unknown) => wrongUnless(Number.isFinite(value) && (value as number) >= 0)
 const kind = (value: unknown) => wrongUnless(WORK_KINDS.includes(value as WorkKind))
@@ -58,14 +67,20 @@ const answers = optional((value: unknown) => {
   const areBounded = kinds.length <= ANSWER_KINDS_MAX && kinds.every((one) => ANSWER_KIND.test(one))
   return answerCounts(value) ?? wrongUnless(areBounded)
 })
+/** So is the kind of a server. */
+const product = (value: unknown) =>
+  wrongUnless(typeof value === 'string' && /^\w{1,32}$/.test(value))
 const cell = record({
   count: amount,
   failures: optional(amount),
   tolerated: optional(amount),
+  repeats: optional(amount),
   errors: optional(mapOf(record({ count: amount, example: text }))),
   exceptions: optional(mapOf(record({ count: amount, example: text }))),
   answers,
+  shapes: answers,
   wait: durations,
+  in_threads: optional(amount),
   total: durations,
   own: durations,
   bytes: optional(amount),
@@ -73,6 +88,7 @@ const cell = record({
   ...Object.fromEntries(
     [
       'loads',
+      'failed_seconds',
       'level',
       'limit',
       'oldest_ms',
@@ -100,10 +116,21 @@ const flood = record({ label: text, value: text, count: amount })
 const baselines = mapOf(listOf(amount))
 
 // A child may be of a kind that only a later release knows.
-const line = record({ kind: text, name: text, operation: optional(text), part: optional(text) })
+const line = record({
+  kind: text,
+  name: text,
+  operation: optional(text),
+  part: optional(text),
+  service: optional(text),
+  via: optional(text),
+})
 const sums = record({
   ...Object.fromEntries(Object.keys(NOTHING).map((field) => [field, amount])),
+  waitMs: optional(amount),
+  repeats: optional(amount),
+  abandoned: optional(amount),
   answers,
+  shapes: answers,
 })
 const sheet = record({ seconds: amount, lines: listOf(record({ line, sums })) })
 const ledger = record<SavedLedger>({
@@ -113,13 +140,17 @@ const ledger = record<SavedLedger>({
   onsets: listOf(record({ since: time, before: sheet, lately: sheet })),
 })
 
+const entries = listOf(record({ of: text, line, sums, node: optional(text) }))
+
 const batch = record<RowBatch>({
   node_name: text,
   node_id: text,
   sent_at: time,
   judges: number,
   rows: listOf(record({ kind, name: text, labels, cell })),
-  children: optional(listOf(record({ of: text, line, sums }))),
+  children: optional(entries),
+  is_busy: optional(flag),
+  products: optional(mapOf(product)),
   changes: listOf(change),
 })
 
@@ -128,7 +159,13 @@ const handover = record<BaselineHandover>({
   watched_since: time,
   watches: listOf(
     record<SavedWatch>({
-      series: record({ kind, name: text, operation: optional(text), reason: optional(text) }),
+      series: record({
+        kind,
+        name: text,
+        service: optional(text),
+        operation: optional(text),
+        reason: optional(text),
+      }),
       intervals: amount,
       whole: baselines,
       values: listOf(record({ label: text, value: text, baselines: optional(baselines) })),
@@ -137,6 +174,7 @@ const handover = record<BaselineHandover>({
           symptom: text,
           since: time,
           foundAt: optional(time),
+          earlyAt: optional(time),
           until: optional(time),
           change: optional(change),
           harmless: optional(listOf(text)),
@@ -154,6 +192,16 @@ const handover = record<BaselineHandover>({
 
 export function isRowBatch(value: unknown): value is RowBatch {
   return batch(value) === undefined
+}
+
+/** Another cluster may add only the callee's end of edges to an account. */
+export function areFarEnds(value: unknown): value is readonly Entry[] {
+  if (!Array.isArray(value) || value.length > FAR_ENDS_MAX) return false
+  return entries(value) === undefined && value.every(isFarEnd)
+}
+
+export function isFarEnd({ line, node }: Entry): boolean {
+  return typeof node === 'string' || (line.operation === SERVED && !line.isChild)
 }
 
 export function isHandover(value: unknown): value is BaselineHandover {

@@ -14,8 +14,13 @@ import {
   reportIn,
   WORK_INTERVAL_SECONDS,
 } from '../../../core/telemetry/index.ts'
-import { REPORT_FUNCTION, type WorkInterval } from '../../../core/wire/index.ts'
-import type { Degradation } from '../../../observe/diagnosis/index.ts'
+import {
+  hasServices,
+  REPORT_FUNCTION,
+  type WorkInterval,
+  type WorkRow,
+} from '../../../core/wire/index.ts'
+import type { Degradation, Entry } from '../../../observe/diagnosis/index.ts'
 import {
   childEntries,
   findingOfShortage,
@@ -28,23 +33,27 @@ import {
 import { productAt } from '../../../observe/recording/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { type Asking, createAsking } from '../../host/index.ts'
+import { byJudge, type CallingNode, farEndsIn } from './far-ends.ts'
 import { Handovers, isJudgedLocally, type Parcel } from './handovers.ts'
 import { Judges } from './judges.ts'
-import { changesAt, isHandover, isRowBatch, type RowBatch } from './messages.ts'
+import { areFarEnds, changesAt, isHandover, isRowBatch, type RowBatch } from './messages.ts'
 import { RowInbox } from './row-inbox.ts'
 import { RowSender } from './row-sender.ts'
-import { SharedRows } from './shared-rows.ts'
+import { SharedRows, showsBusyLoop } from './shared-rows.ts'
 import { storeBaselines, storedBaselines } from './stored-baselines.ts'
 
-/** The messages that nodes of one cluster send each other. Both return whether they were taken. */
+/** The messages that nodes send each other. Each returns whether it was taken. */
 type DegradationAnswers = {
   workSummary(batch: unknown, askingCluster?: string): boolean
   workBaselines(handover: unknown, askingCluster?: string): boolean
+  /** Only this one may come from another cluster. */
+  workFarEnds(entries: unknown, askingCluster?: string): boolean
 }
 
 /** The list of problems, as far as the detectors need it. */
 export interface ProblemList {
-  refresh(): void
+  examineNow(): void
+  examineWithOthers(): void
   /** Returns the finding with its problem's acknowledgement, if there is one. */
   marked(finding: Finding): Finding
 }
@@ -71,7 +80,7 @@ export class NodeDegradations {
   readonly #judge: WorkJudge
   readonly #handovers: Handovers
   readonly #limits = new LimitDetector()
-  readonly #shared = new SharedRows()
+  readonly #shared: SharedRows
   readonly #sender = new RowSender()
   readonly #inbox = new RowInbox()
   #judges: Judges | undefined
@@ -101,11 +110,15 @@ export class NodeDegradations {
     this.#running = running
     const { callNode } = remote
     this.#asking = createAsking({ ...host.env, clusterId, catalog: fabric.catalog, callNode })
+    this.#shared = new SharedRows(host.work)
     this.#judge = new WorkJudge(clock.wall())
     this.#handovers = new Handovers(nodeId, this.#judge)
     this.answers = {
       workSummary: (batch, cluster) =>
         cluster === clusterId && isRowBatch(batch) && this.#receive(batch),
+      workFarEnds: (entries, cluster) =>
+        areFarEnds(entries) &&
+        (cluster === clusterId ? this.#inbox.addFarEnds(entries) : this.#passOn(entries)),
       workBaselines: (handover, cluster) => {
         if (cluster !== clusterId || !isHandover(handover)) return false
         this.#handovers.receive(handover, clock.wall())
@@ -119,6 +132,18 @@ export class NodeDegradations {
     const { host, nodeId } = this.#running
     const crashes = findingsOfCrash(this.crash, nodeId, host.env.clock.wall())
     return [...this.#shortages, ...this.#degradations.keys(), ...crashes]
+  }
+
+  /** Returns the judge to take the problems from, or undefined if this node is a judge. */
+  judgeToFollow(): string | undefined {
+    const { nodeId } = this.#running
+    const judges = new Judges(this.#candidates())
+    return judges.has(nodeId) ? undefined : judges.of({ kind: 'connection', name: nodeId })[0]
+  }
+
+  /** Returns one node on which all nodes of the fabric agree, as far as they know the same ones. */
+  arbiter(): string {
+    return new Judges(this.#candidates({ ofAllClusters: true })).ids[0] as string
   }
 
   async start(
@@ -142,7 +167,7 @@ export class NodeDegradations {
     if (this.crash === undefined) return
     const summary = `${this.#name} had crashed with an uncaught error: ${this.crash.error}`
     work.changed({ kind: 'start', summary, labels: {} })
-    problems.refresh()
+    problems.examineNow()
   }
 
   /**
@@ -197,19 +222,59 @@ export class NodeDegradations {
     const now = clock.wall()
     const judges = this.#chooseJudges(now)
     const from = { node_name: this.#name, node_id: nodeId, sent_at: now, judges: judges.digest }
+    const isBusy = shared.some(showsBusyLoop)
     for (const [owner, contents] of this.#sender.divide(shared, judges, now, [
-      ...childEntries(interval.rows),
+      ...childEntries([...interval.rows, ...(interval.callerEnds ?? [])]),
       ...this.#judge.entriesForSteps(now),
     ])) {
-      const batch = { ...from, ...contents }
+      const batch = {
+        ...from,
+        ...contents,
+        ...productsIn(contents.rows),
+        ...(isBusy && { is_busy: true }),
+      }
       if (owner === nodeId) this.#receive(batch)
       else
         void this.#asking.ask(owner, 'workSummary', batch).then((isTaken) => {
           if (!isTaken) this.#sender.failed(owner)
         })
     }
+    for (const [id, entries] of this.#farEndsIn(interval.rows))
+      void this.#asking.ask(id, 'workFarEnds', entries)
     this.#cancelJudging?.()
     this.#cancelJudging = timers.after(COLLECT_MS, () => this.#judgeInterval(interval, judges))
+  }
+
+  #farEndsIn(rows: readonly WorkRow[]): Map<string, Entry[]> {
+    const { fabric, host } = this.#running
+    const nested = rows.filter(({ labels }) => (labels.caller ?? labels.via) !== undefined)
+    const reports = nested.length === 0 ? [] : fabric.catalog.functionsNamed(REPORT_FUNCTION)
+    if (reports.every(({ cluster_id }) => cluster_id === host.settings.clusterId)) return new Map()
+    const nodes = reports.map(({ cluster_id: cluster, node_id: id, tags }) => ({
+      ...{ id, cluster },
+      name: nodeName(reportIn(tags).name, id),
+    }))
+    const byName = Map.groupBy(nodes, ({ name }) => name)
+    const byId = new Map(nodes.map((node) => [node.id, node]))
+    const httpCallersOf = host.meters?.routes.callers.nodesOfEdges()
+    const callersOf = ({ kind, labels }: WorkRow): readonly CallingNode[] =>
+      kind === 'route'
+        ? (httpCallersOf?.(labels) ?? []).flatMap((id) => byId.get(id) ?? [])
+        : (byName.get(labels.entry ?? '') ?? []).filter(
+            (one) => one.cluster === labels.entry_cluster,
+          )
+    return farEndsIn(nested, (row) =>
+      callersOf(row).filter(({ cluster }) => cluster !== host.settings.clusterId),
+    )
+  }
+
+  /** Hands entries from another cluster to the judges of this one. */
+  #passOn(entries: readonly Entry[]): boolean {
+    if (this.#judges === undefined) return false
+    for (const [judge, own] of byJudge(entries, this.#judges))
+      if (judge === this.#running.nodeId) this.#inbox.addFarEnds(own)
+      else void this.#asking.ask(judge, 'workFarEnds', own)
+    return true
   }
 
   #receive(batch: RowBatch): boolean {
@@ -225,7 +290,7 @@ export class NodeDegradations {
     this.#handovers.adoptOwn(judges, start)
     const { membership } = this.#running.fabric
     const hasLeft = (id: string): boolean => membership.stateOf(id) === 'left'
-    const { children, missingNodes, rows } = this.#inbox.take(judges.digest, hasLeft)
+    const { busyNodes, children, missingNodes, rows } = this.#inbox.take(judges.digest, hasLeft)
     const isSettled = ++this.#settledIntervals > UNSETTLED_INTERVALS
     let ids: ReadonlyMap<string, string> | undefined
     const nodeIdOf = (name: string): string | undefined => {
@@ -251,11 +316,15 @@ export class NodeDegradations {
       clusterId: host.settings.clusterId,
       nodeId,
       databaseServers: postgresServers(host.settings.persistenceConfig?.postgresUrl),
-      productAt,
+      hasServices: found.length > 0 && this.#hasServices(),
+      changes: this.#judge.changes,
+      busyNodes,
+      earlier: this.#degradations,
+      productAt: (address) => productAt(address) ?? this.#inbox.productAt(address),
       nodeIdOf,
       subscribedPatterns: () => this.#subscribedPatterns(),
     })
-    if (hadFindings || this.#degradations.size > 0) this.#problems?.refresh()
+    if (hadFindings || this.#degradations.size > 0) this.#problems?.examineWithOthers()
 
     const settled = this.#settledIntervals
     const every = settled > SETTLED_BACKUP_INTERVALS ? SETTLED_BACKUP_INTERVALS : BACKUP_INTERVALS
@@ -294,12 +363,13 @@ export class NodeDegradations {
     return judges
   }
 
-  #candidates(): string[] {
+  #candidates({ ofAllClusters = false } = {}): string[] {
     const { fabric, host, nodeId } = this.#running
     const others = fabric.catalog
       .functionsNamed(REPORT_FUNCTION)
       .filter(({ cluster_id, node_id, tags }) => {
-        if (node_id === nodeId || cluster_id !== host.settings.clusterId) return false
+        if (node_id === nodeId || !(ofAllClusters || cluster_id === host.settings.clusterId))
+          return false
         const state = fabric.membership.stateOf(node_id)
         return tags.includes(JUDGE_LABEL) && state !== 'failed' && state !== 'left'
       })
@@ -310,6 +380,11 @@ export class NodeDegradations {
     return Promise.all(
       parcels.map(([id, handover]) => this.#asking.ask(id, 'workBaselines', handover)),
     )
+  }
+
+  #hasServices(): boolean {
+    const reports = this.#running.fabric.catalog.functionsNamed(REPORT_FUNCTION)
+    return hasServices(reports.map(({ tags }) => reportIn(tags)))
   }
 
   /** Returns the ids of all nodes by their names. */
@@ -327,4 +402,12 @@ export class NodeDegradations {
       entries.flatMap((found) => (found.kind === 'topics' ? found.entry.patterns : [])),
     )
   }
+}
+
+function productsIn(rows: readonly WorkRow[]): Pick<RowBatch, 'products'> {
+  const known = rows.flatMap(({ kind, name }) => {
+    const product = kind === 'dependency' ? productAt(name) : undefined
+    return product === undefined ? [] : [[name, product] as const]
+  })
+  return known.length === 0 ? {} : { products: Object.fromEntries(known) }
 }

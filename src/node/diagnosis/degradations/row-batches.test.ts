@@ -1,10 +1,12 @@
 import { expect, it } from 'vitest'
+import { createVirtualEnv } from '../../../core/base/index.ts'
+import { WorkTable } from '../../../core/telemetry/index.ts'
 import type { WorkRow } from '../../../core/wire/index.ts'
 import { Judges } from './judges.ts'
 import { isHandover, isRowBatch, type RowBatch } from './messages.ts'
 import { RowInbox } from './row-inbox.ts'
 import { RowSender } from './row-sender.ts'
-import { SharedRows } from './shared-rows.ts'
+import { SharedRows, showsBusyLoop } from './shared-rows.ts'
 
 const nodes = Array.from({ length: 100 }, (_, index) => `ws://n${index}`)
 const judges = new Judges(nodes)
@@ -61,7 +63,7 @@ it('counts a silent node as missing, unless it has said that its work ended or h
 })
 
 it('sends the resources of an idle node only when they change, and its open work if there is any', () => {
-  const chooser = new SharedRows()
+  const chooser = new SharedRows({ failedSecondsOf: () => undefined })
   const level = (kind: WorkRow['kind'], name: string, amount: number, labels = {}): WorkRow => ({
     ...{ kind, name, labels },
     cell: { count: 0, level: amount },
@@ -81,10 +83,50 @@ it('sends the resources of an idle node only when they change, and its open work
   expect(sent(110e6, 0, rowOf('f'))).toEqual(['heap', 'f'])
 })
 
+it('tells the judge in which seconds of each interval work has failed', async () => {
+  const env = createVirtualEnv({ seed: 1 })
+  const table = new WorkTable(env, () => 'a')
+  const chooser = new SharedRows(table)
+  const cells: unknown[] = []
+  table.onInterval(({ rows }) => cells.push(...chooser.among(rows).map(({ cell }) => cell)))
+  await env.advance(10_500 - ((1000 * env.clock.wall()) % 10_000))
+  const meter = table.meter('call', 'f')
+  for (let second = 0; second < 30; second++) {
+    if ([2, 3, 9, 10].includes(second)) meter.failed('boom')
+    else meter.done(1)
+    await env.advance(1_000)
+  }
+  expect(cells).toEqual([
+    expect.objectContaining({ failures: 3, failed_seconds: 0b10_0000_1100 }),
+    expect.objectContaining({ failures: 1, failed_seconds: 0b1 }),
+    expect.not.objectContaining({ failed_seconds: expect.anything() }),
+  ])
+})
+
+it.each([
+  [5, false],
+  [50, true],
+])('takes a node whose event loop is %i ms late for busy: %s', (ms, isBusy) => {
+  const cell = { count: 10, total: { sum_ms: 10 * ms, buckets: [] } }
+  const is_busy = showsBusyLoop({ kind: 'resource', name: 'event_loop', labels: {}, cell })
+  const inbox = new RowInbox()
+  inbox.add({ ...batch, is_busy })
+  expect(inbox.take(batch.judges, () => false).busyNodes.has(batch.node_name)).toBe(isBusy)
+})
+
 it('refuses malformed messages', () => {
   const cell = { count: 1, total: { sum_ms: 1, buckets: [[1e9, 1]] } }
   expect(isRowBatch(batch)).toBe(true)
   expect(isRowBatch({ ...batch, rows: [{ ...rowOf('f'), cell }] })).toBe(false)
   expect(isRowBatch(null)).toBe(false)
   expect(isHandover(batch)).toBe(false)
+})
+
+it('learns the kind of a server from the nodes that use it, unless that is no plain name', () => {
+  const inbox = new RowInbox()
+  const sent = { ...batch, products: { 'db:5432': 'PostgreSQL' } }
+  inbox.add(sent)
+  inbox.take(7, () => false)
+  expect(['db:5432', 'other'].map((one) => inbox.productAt(one))).toEqual(['PostgreSQL', undefined])
+  expect([sent, { ...batch, products: { db: 'a\nb' } }].map(isRowBatch)).toEqual([true, false])
 })

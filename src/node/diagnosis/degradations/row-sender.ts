@@ -2,14 +2,9 @@
  * Divides a node's rows among their owners. A change goes to every judge, because it may affect
  * work that runs on other nodes. A node without work or changes sends nothing.
  */
-import { callingWork } from '../../../core/base/index.ts'
-import {
-  OTHER_WORK,
-  type WorkChange,
-  type WorkRow,
-  type WorkSubject,
-} from '../../../core/wire/index.ts'
+import { OTHER_WORK, type WorkChange, type WorkRow } from '../../../core/wire/index.ts'
 import type { Entry } from '../../../observe/diagnosis/index.ts'
+import { byJudge } from './far-ends.ts'
 import type { Judges } from './judges.ts'
 import type { RowBatch } from './messages.ts'
 
@@ -56,10 +51,7 @@ export class RowSender {
     const receivers = new Set([...byOwner.keys(), ...this.#expecting])
     if (folded.length === 0) this.#expecting = new Set(byOwner.keys())
     else this.#expecting = new Set([...receivers].filter((id) => judges.has(id)))
-    const childrenOf = Map.groupBy(
-      children,
-      ({ of }) => judges.of(callingWork(of) as WorkSubject)[0] as string,
-    )
+    const childrenOf = byJudge(children, judges)
     for (const owner of childrenOf.keys()) receivers.add(owner)
     if (this.#hasNews) for (const id of judges.ids) receivers.add(id)
     this.#hasNews = false

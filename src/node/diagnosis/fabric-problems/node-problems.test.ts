@@ -1,124 +1,15 @@
 import { describe, expect, it } from 'vitest'
-import { createVirtualEnv, type Env } from '../../../core/base/index.ts'
-import type { CallNode } from '../../../core/rpc/index.ts'
-import { asSuspicion, type Finding, faults, type Suspicion } from '../../../core/telemetry/index.ts'
-import type { Problem } from '../../../core/wire/index.ts'
-import { createMemoryData, openMemoryStorage } from '../../../jobs/storage/index.ts'
-import type { Asking, Fabric } from '../../host/index.ts'
 import {
-  type AcknowledgementAnswers,
-  createSharedAcknowledgements,
-} from '../../management/index.ts'
-import { NodeProblems } from './node-problems.ts'
+  brief,
+  createFabric,
+  finding,
+  gone,
+  stuck,
+} from '../../../../test/support/problem-fabric.ts'
+import { createVirtualEnv } from '../../../core/base/index.ts'
+import { asSuspicion, type Finding, faults, type Suspicion } from '../../../core/telemetry/index.ts'
+import { createMemoryData, openMemoryStorage } from '../../../jobs/storage/index.ts'
 import { problemsFunction, readProblemsAnswer } from './problem-exchange.ts'
-
-function finding(code: string, subject: string, more: Partial<Finding> = {}): Finding {
-  const summary = `${subject} has ${code}.`
-  return {
-    severity: 'warning',
-    code,
-    node: subject,
-    subject,
-    summary,
-    subjects: [],
-    evidence: ['seen'],
-    remedy: 'Mend it.',
-    command: '',
-    ...more,
-  }
-}
-const gone = (id: string) =>
-  finding('peer_vanished', id, {
-    severity: 'critical',
-    causes: [faults.nodeUnavailable(id)],
-    refutedBy: [id],
-  })
-const stuck = (id: string) =>
-  finding('queue_unattended', 'orders', { node: 'b', effects: [faults.nodeUnavailable(id)] })
-
-/** Creates linked nodes, each with the findings that the rules derive from its own facts. */
-function createFabric(env: Env, ...ids: readonly string[]) {
-  const found = new Map<string, readonly Finding[]>(ids.map((id) => [id, []]))
-  const failed = new Set<string>()
-  const asked: string[] = []
-  const changed = new Set<() => void>()
-  const joined = new Map<string, NodeProblems>()
-  const functions = new Map(
-    ids.map(
-      (id) =>
-        [
-          id,
-          problemsFunction({
-            clock: env.clock,
-            examined: () => joined.get(id)?.own() ?? found.get(id),
-            authorize: () => true,
-          }),
-        ] as const,
-    ),
-  )
-  const callNode: CallNode = async ({ node_id: id }, { args = [] }) => {
-    asked.push(id)
-    if (failed.has(id)) throw new Error('no answer')
-    const run = functions.get(id)?.run as ((...args: readonly unknown[]) => unknown) | undefined
-    return JSON.parse(JSON.stringify(run?.({}, ...args)))
-  }
-  function join(id: string) {
-    const isThere = (other: string): boolean => !failed.has(other)
-    const fabric = {
-      catalog: {
-        functionsNamed: () => ids.map((node_id) => ({ node_id })),
-        beatAgeMs: () => undefined,
-        nodes: () => [],
-        reportOf: () => undefined,
-      },
-      membership: {
-        stateOf: (other: string) => (isThere(other) ? 'alive' : 'failed'),
-        observe: () => () => {},
-      },
-      peers: {
-        sender: {
-          isConnected: isThere,
-          connectedWith: () => ids.filter((other) => other !== id && isThere(other)),
-        },
-        views: { targetHint: () => ids.length },
-      },
-    } as unknown as Fabric
-    const acknowledged: string[] = []
-    const withdrawn: string[] = []
-    const thresholds = {
-      withdraw: (alertId: string) => void withdrawn.push(alertId),
-      acknowledge: (alertId: string) => void acknowledged.push(alertId),
-    }
-    const examine = () => found.get(id) ?? []
-    const problems = new NodeProblems(
-      {
-        env,
-        fabric,
-        callNode,
-        thresholds,
-        examine,
-        statuses: () => ['healthy'],
-        silences: { of: () => undefined, observe: () => () => {} },
-        audit: {
-          observe(observer) {
-            const change = observer as () => void
-            changed.add(change)
-            return () => changed.delete(change)
-          },
-        },
-      },
-      { nodeId: id, clusterId: 'oak' },
-    )
-    joined.set(id, problems)
-    return { problems, acknowledged, withdrawn }
-  }
-  return { found, failed, asked, changed, join }
-}
-
-const brief = (problems: readonly Problem[]) =>
-  problems.map(({ code, consequences }) =>
-    [code, ...consequences.map((one) => one.code)].join(' > '),
-  )
 
 describe('the problems known to a node', () => {
   it('include those seen by any node, grouped under their cause even if another node saw it', async () => {
@@ -146,6 +37,24 @@ describe('the problems known to a node', () => {
     expect(problems.present()).toEqual([])
     await problems.stop()
     expect(env.pendingTimers).toBe(0)
+  })
+
+  it('do not flicker while the judges report one interval at different moments', async () => {
+    const env = createVirtualEnv({ seed: 1 })
+    const { found, join } = createFabric(env, 'a', 'b')
+    const [a, b] = [join('a').problems, join('b').problems]
+    for (const problems of [a, b]) await problems.start(undefined)
+    await env.advance(6_000)
+    const listed: string[] = []
+    a.observeProblems((problem) => listed.push(...brief([problem])))
+    found.set('a', [stuck('c')])
+    a.examineWithOthers()
+    await env.advance(300)
+    found.set('b', [finding('cause', 'c', { causes: [faults.nodeUnavailable('c')] })])
+    b.examineWithOthers()
+    await env.advance(400)
+    expect(listed).toEqual(['cause > queue_unattended'])
+    for (const problems of [a, b]) await problems.stop()
   })
 
   it('show current ages, even if another node reported them a while ago', async () => {
@@ -266,29 +175,7 @@ describe('the problems known to a node', () => {
   it('are acknowledged on all nodes, whichever node receives the acknowledgement', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const ids = ['a', 'b', 'c']
-    const { found, join } = createFabric(env, ...ids)
-    const answers = new Map<string, AcknowledgementAnswers>()
-    const ask = async (id: string, name: keyof AcknowledgementAnswers, question: never) =>
-      answers.get(id)?.[name](question)
-    const askAll = (
-      asked: readonly string[],
-      name: keyof AcknowledgementAnswers,
-      question: never,
-    ) => Promise.all(asked.map((id) => ask(id, name, question)))
-    const start = (id: string) => {
-      const node = join(id)
-      const asking = { ask, askAll } as unknown as Asking<AcknowledgementAnswers>
-      const shared = createSharedAcknowledgements({
-        env,
-        nodeId: id,
-        name: id,
-        problems: node.problems,
-        asking,
-      })
-      answers.set(id, shared.answers)
-      shared.start()
-      return { ...shared, ...node }
-    }
+    const { found, joinSharing: start } = createFabric(env, ...ids)
     const nodes = ids.map(start)
     for (const { problems } of nodes) await problems.start(undefined)
     found.set('b', [finding('clock_skewed', 'b', { alerts: ['clock of b'] })])
@@ -460,6 +347,16 @@ describe('the problem report of a node', () => {
       faults.linkBroken('b', 'a'),
     ])
     expect(heard && asSuspicion(heard).causes).toEqual(causes)
+  })
+
+  it.each(['work', 'badCases', 'stuck'])('is refused if the service in %s is no text', (member) => {
+    const read = (service: unknown) => {
+      const work = { kind: 'route', name: 'GET /stock', symptom: 'slow', service }
+      const suspicions = [{ ...asSuspicion(gone('b')), [member]: work }]
+      return readProblemsAnswer({ state: 'x', observed_at: 0, suspicions }, 0)?.findings
+    }
+    expect(read('stock')).toMatchObject([{ [member]: { service: 'stock' } }])
+    expect(read({ toString: 1 })).toBeUndefined()
   })
 
   it('keeps the causes of a stall', () => {

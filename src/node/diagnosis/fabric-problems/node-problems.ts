@@ -4,49 +4,34 @@
  */
 
 import type { Cancel, Env } from '../../../core/base/index.ts'
-import type { CallNode } from '../../../core/rpc/index.ts'
 import type { StateStorage } from '../../../core/storage/index.ts'
 import type { ErasedErrors, RecentErasures } from '../../../core/telemetry/index.ts'
 import {
   type AcknowledgementTerms,
   type Finding,
   problemOfAlert,
-  UNDER_WAY_SECONDS,
   type Verdict,
 } from '../../../core/telemetry/index.ts'
 import {
   type FabricHealth,
   type ManagedStatus,
   type Problem,
-  REPORT_FUNCTION,
-  reportedProblems,
   SEVERITIES,
   type Silence,
 } from '../../../core/wire/index.ts'
 import type { Audit } from '../../../observe/audit/index.ts'
 import type { ThresholdWatch } from '../../../observe/diagnosis/index.ts'
 import { findingId, ProblemBook } from '../../../observe/diagnosis/index.ts'
-import type { Fabric } from '../../host/index.ts'
-import { troubledNodes } from '../../host/index.ts'
-import type { CaseSupplier } from './case-exchange.ts'
+import { Gathering, type GatheringDeps, type NodePlace } from './gathering.ts'
 import { keepProblems } from './kept-problems.ts'
 import { withLastWords } from './last-words.ts'
-import { createOtherNodes, type OtherNodes } from './other-nodes.ts'
+import type { DigestAnswers } from './problem-digest.ts'
 import { watchReports } from './report-watch.ts'
 import type { SelfExamination } from './self-examination.ts'
 
-interface NodePlace {
-  readonly nodeId: string
-  readonly clusterId: string
-}
-
-export interface NodeProblemsDeps {
-  readonly env: Env
-  readonly fabric: Pick<Fabric, 'catalog' | 'membership' | 'peers'>
-  readonly callNode: CallNode
+export interface NodeProblemsDeps extends GatheringDeps {
   readonly thresholds: Pick<ThresholdWatch, 'acknowledge' | 'withdraw'>
   readonly examine: SelfExamination
-  cases?(): CaseSupplier
   readonly erasures?: Pick<RecentErasures, 'eraseIn'>
   /** Returns the status of every known node. */
   statuses(): readonly ManagedStatus[]
@@ -84,49 +69,47 @@ const HEARD_SECONDS = 30
  * together.
  */
 const SOON_MS = 200
+/** All judges end an interval at the same time, give or take this. */
+const TOGETHER_MS = 600
+/** A judge needs a moment to gather what neighbours report, so it is asked again for this long. */
+const GATHERED_MS = 3_000
 
 export class NodeProblems {
+  readonly answers: DigestAnswers
   readonly #deps: NodeProblemsDeps
-  readonly #nodeId: string
   readonly #clock: Env['clock']
   readonly #book: ProblemBook
-  readonly #others: OtherNodes
+  readonly #gathering: Gathering
   /** Whether the problems that neighbours report have changed. */
   readonly #hasNews: () => boolean
   readonly #stops: Cancel[] = []
+  readonly #examinationObservers = new Set<() => void>()
   #askedMs = Number.NEGATIVE_INFINITY
+  #newsMs = Number.NEGATIVE_INFINITY
+  #isAsking = false
+  #mustAskAgain = false
+  #isStopped = false
   #own: readonly Finding[] = []
   #lookedAtMs: number | undefined
   #stopKeeping: (() => Promise<void>) | undefined
   #cancelSoon: Cancel | undefined
+  /** It is set while the list waits for the other judges. */
+  #cancelWaiting: Cancel | undefined
+  #hasUnjoined = false
 
-  constructor(deps: NodeProblemsDeps, { clusterId, nodeId }: NodePlace) {
-    const { callNode, env, fabric, silences } = deps
-    const { clock, random } = env
-    const { catalog, membership, peers } = fabric
+  constructor(deps: NodeProblemsDeps, place: NodePlace) {
+    const { env, fabric, silences } = deps
+    const { catalog, peers } = fabric
     this.#deps = deps
-    this.#nodeId = nodeId
-    this.#clock = clock
+    this.#clock = env.clock
     this.#book = new ProblemBook(env, (problem) => silences.of(problem))
-    this.#others = createOtherNodes({
-      clock,
-      random,
-      clusterId,
-      catalog,
-      callNode,
-      sources() {
-        // Nodes that report no problems need not be queried. Linked nodes without any report are
-        // queried, because they may not have sent one yet.
-        const silent = peers.sender
-          .connectedWith('sync/1')
-          .filter((id) => catalog.reportOf(id) === undefined)
-        return [...troubledNodes(catalog), ...silent].filter(
-          (id) => id !== nodeId && membership.stateOf(id) !== 'failed',
-        )
-      },
-      cases: () => deps.cases?.(),
-      onNews: () => this.#join(),
-    })
+    this.#gathering = new Gathering(deps, place)
+    this.answers = {
+      problemDigest: (question, cluster) =>
+        cluster === place.clusterId
+          ? this.#gathering.digestOf(this.#book.roots, question)
+          : undefined,
+    }
     this.#hasNews = watchReports(catalog, () => peers.sender.connectedWith('sync/1'))
   }
 
@@ -141,13 +124,26 @@ export class NodeProblems {
     this.#look()
   }
 
+  /**
+   * Examines the node after its detectors have judged an interval. The list changes only once the
+   * other judges have been asked, or it would briefly mix the findings of two intervals.
+   */
+  examineWithOthers(): void {
+    this.#cancelWaiting ??= this.#deps.env.timers.after(TOGETHER_MS, () => {
+      this.#cancelWaiting = undefined
+      this.#mustAskAgain = this.#isAsking
+      this.#ask()
+    })
+    this.#look()
+  }
+
   health(): FabricHealth {
     const nodes = this.#deps.statuses()
     return {
       ...this.#book.health(),
       nodes: nodes.length,
       nodes_healthy: nodes.filter((status) => status === 'healthy').length,
-      nodes_pending: this.#pendingNodes(),
+      nodes_pending: this.#gathering.pendingNodes() + (this.#lookedAtMs === undefined ? 1 : 0),
     }
   }
 
@@ -205,6 +201,12 @@ export class NodeProblems {
     return this.#book.observe(observer)
   }
 
+  /** Calls the observer after each examination of this node, when {@link own} is up to date. */
+  onExamined(observer: () => void): Cancel {
+    this.#examinationObservers.add(observer)
+    return () => void this.#examinationObservers.delete(observer)
+  }
+
   /** Whether one of this node's own findings is the problem, or a part of it. */
   isSeenHere(id: string): boolean {
     const findingIds = this.#book.findingIdsOf(id)
@@ -213,7 +215,7 @@ export class NodeProblems {
 
   /** Returns the same finding as each other node reports it. */
   reportsOfOthers(finding: Finding): Finding[] {
-    return this.#others.saidOf([findingId(finding)]).map((said) => said.finding)
+    return this.#gathering.others.saidOf([findingId(finding)]).map((said) => said.finding)
   }
 
   faultIdsOf(id: string): readonly string[] {
@@ -234,9 +236,15 @@ export class NodeProblems {
     return problemOfAlert(alertId) ?? this.#book.problemOf(alertId)
   }
 
+  /** The judge from which this node has its problems. Only that knows their witnesses. */
+  get judge(): string | undefined {
+    return this.#gathering.judge
+  }
+
   /** Returns the other nodes that see a problem. */
   witnessesOf(id: string): readonly string[] {
-    return this.#others.witnessesOf(this.#book.findingIdsOf(id))
+    const reports = this.#gathering.others.saidOf(this.#book.findingIdsOf(id))
+    return [...new Set(reports.map(({ nodeId }) => nodeId))]
   }
 
   /**
@@ -248,7 +256,7 @@ export class NodeProblems {
     const now = this.#clock.wall()
     return this.#book.present().flatMap(({ acknowledged, id, severity }) => {
       if (acknowledged === null || now - acknowledged.at < HEARD_SECONDS) return []
-      return this.#others
+      return this.#gathering.others
         .saidOf(this.#book.findingIdsOf(id))
         .filter(
           ({ finding: said }) =>
@@ -280,59 +288,63 @@ export class NodeProblems {
   }
 
   async stop(): Promise<void> {
+    this.#isStopped = true
     for (const stop of this.#stops.splice(0)) stop()
     this.#cancelSoon?.()
-    this.#others.stop()
+    this.#cancelWaiting?.()
+    this.#gathering.others.stop()
     await this.#stopKeeping?.()
   }
 
   eraseErrors(erased: ErasedErrors): void {
     this.#book.eraseErrors(erased)
     erased.eraseIn(this.#own)
-  }
-
-  /** Whether this node has newer information that contradicts another node's finding. */
-  #isRefuted({ refutedBy = [], since = this.#clock.wall() }: Finding): boolean {
-    return refutedBy.some(
-      (id) =>
-        id === this.#nodeId ||
-        (this.#deps.fabric.membership.stateOf(id) !== 'failed' && this.#lastSignOf(id) > since),
-    )
-  }
-
-  #lastSignOf(id: string): number {
-    const { catalog, membership, peers } = this.#deps.fabric
-    if (peers.sender.isConnected(id) && membership.stateOf(id) === 'alive')
-      return this.#clock.wall()
-    const ageMs = catalog.beatAgeMs(id)
-    return ageMs === undefined ? 0 : this.#clock.wall() - ageMs / 1000 - UNDER_WAY_SECONDS
+    this.#gathering.dropDigests()
   }
 
   #join(): void {
-    const all = [...this.#own, ...this.#others.findings().filter((one) => !this.#isRefuted(one))]
-    this.#deps.erasures?.eraseIn(all)
-    this.#book.update(all)
+    this.#hasUnjoined = this.#cancelWaiting !== undefined
+    if (this.#hasUnjoined) return
+    const { findings, roots } = this.#gathering.with(this.#own)
+    this.#deps.erasures?.eraseIn([findings, roots])
+    this.#book.update(findings, roots)
+    this.#gathering.dropDigests()
     for (const id of this.#book.unattended()) this.withdraw(id)
   }
 
   #look(): void {
     this.#own = this.#deps
       .examine()
-      .map((one) => withLastWords(one, this.#others.lastAnswerOf, this.#clock.wall()))
+      .map((one) =>
+        withLastWords(one, (id) => this.#gathering.others.lastAnswerOf(id), this.#clock.wall()),
+      )
     this.#lookedAtMs = this.#clock.monotonic()
     this.#join()
     this.#own = this.#own.map((one) => this.#book.marked(one))
+    for (const observer of this.#examinationObservers) observer()
     this.#ask()
   }
 
   #ask(): void {
     this.#askedMs = this.#clock.monotonic()
-    this.#others.ask()
+    if (this.#isAsking) return
+    this.#isAsking = true
+    void this.#gathering.gather(this.#own.length > 0).then((hasNews) => {
+      this.#isAsking = false
+      if (this.#isStopped) return
+      if (this.#mustAskAgain) {
+        this.#mustAskAgain = false
+        this.#ask()
+      } else if (hasNews || this.#hasUnjoined) this.#join()
+    })
   }
 
   #askForNews(): void {
     const pauseMs = ASK_AGAIN_EACH_MS * this.#deps.fabric.peers.views.targetHint()
-    if (this.#clock.monotonic() - this.#askedMs >= pauseMs && this.#hasNews()) this.#ask()
+    const nowMs = this.#clock.monotonic()
+    if (nowMs - this.#askedMs < pauseMs) return
+    if (this.#hasNews()) this.#newsMs = nowMs
+    if (nowMs - this.#newsMs <= (this.judge === undefined ? 0 : GATHERED_MS)) this.#ask()
   }
 
   #isListed(id: string): boolean {
@@ -344,35 +356,5 @@ export class NodeProblems {
       this.#cancelSoon = undefined
       this.#look()
     })
-  }
-
-  /**
-   * Whether this node is still waiting for another node's findings. That is the case if the node is
-   * up, has not answered a query, and has not reported that it has no problems.
-   */
-  #isPending(id: string): boolean {
-    const state = this.#deps.fabric.membership.stateOf(id)
-    if (
-      id === this.#nodeId ||
-      state === 'failed' ||
-      state === 'left' ||
-      this.#others.hasAnswered(id)
-    )
-      return false
-    const report = this.#deps.fabric.catalog.reportOf(id)?.report
-    return report === undefined || reportedProblems(report).length > 0
-  }
-
-  /**
-   * Counts only nodes that can report. Nodes without monitoring and nodes of other implementations
-   * cannot.
-   */
-  #pendingNodes(): number {
-    const ids = new Set(
-      this.#deps.fabric.catalog.functionsNamed(REPORT_FUNCTION).map(({ node_id }) => node_id),
-    )
-    return (
-      [...ids].filter((id) => this.#isPending(id)).length + (this.#lookedAtMs === undefined ? 1 : 0)
-    )
   }
 }

@@ -11,7 +11,7 @@ import { PROBLEMS_FUNCTION, RawJson } from '../../../core/wire/index.ts'
 import { findingId } from '../../../observe/diagnosis/index.ts'
 import type { CaseSupplier } from './case-exchange.ts'
 import type { HeardAnswer } from './last-words.ts'
-import { readProblemsAnswer } from './problem-exchange.ts'
+import { ANY_STATE, type HeardProblems, readProblemsAnswer } from './problem-exchange.ts'
 
 export interface OtherNodesDeps {
   readonly clock: Clock
@@ -22,113 +22,133 @@ export interface OtherNodesDeps {
   /** Returns the nodes that may have findings, most important first. */
   sources(): readonly string[]
   cases(): CaseSupplier | undefined
-  /** Called when an answer contained new findings. */
-  onNews(): void
 }
 
-export type OtherNodes = ReturnType<typeof createOtherNodes>
+interface KnownAnswer extends HeardAnswer {
+  readonly state: string
+}
 
-const ASKED_MAX = 64
+const ASKED_MAX = 256
 const ASKED_AT_ONCE = 8
 const ANSWER_MS = 2_000
 const LAST_ANSWERS_MAX = 500
 
-export function createOtherNodes(deps: OtherNodesDeps) {
-  const { callNode, catalog, clock, clusterId, onNews } = deps
-  let answers = new Map<
-    string,
-    { readonly state: string; readonly at: number; readonly findings: readonly Finding[] }
-  >()
+export class OtherNodes {
+  readonly #deps: OtherNodesDeps
+  readonly #answers = new Map<string, KnownAnswer>()
   /** The last answer of each node that was queried, with the most recent at the end. */
-  const lastAnswers = new Map<string, HeardAnswer>()
-  const stopping = new AbortController()
-  const caller = ownCaller(clusterId)
-  let isAsking = false
+  readonly #lastAnswers = new Map<string, HeardAnswer>()
+  /** The nodes of this cluster whose last answer has asked for cases. */
+  readonly #collectors = new Set<string>()
+  readonly #stopping = new AbortController()
 
-  async function askOne(nodeId: string): Promise<boolean> {
+  constructor(deps: OtherNodesDeps) {
+    this.#deps = deps
+  }
+
+  get collectors(): string[] {
+    return [...this.#collectors]
+  }
+
+  /** Whether the node has ever sent its findings, and is still among the sources. */
+  hasAnswered(nodeId: string): boolean {
+    return this.#answers.has(nodeId)
+  }
+
+  /** Returns a node's last answer, even if the node is now down. */
+  lastAnswerOf(nodeId: string): HeardAnswer | undefined {
+    return this.#lastAnswers.get(nodeId)
+  }
+
+  /**
+   * Returns the findings of the current sources, with the relative times in their text brought up
+   * to date.
+   */
+  findings(): Finding[] {
+    const now = this.#deps.clock.wall()
+    return [...this.#answers.values()].flatMap(({ at, findings }) =>
+      findings.map((one) => inWordsOfNow(one, now - at)),
+    )
+  }
+
+  findingsOf(nodeId: string): readonly Finding[] {
+    return this.#answers.get(nodeId)?.findings ?? []
+  }
+
+  /** Returns each node's report of these findings, which are identified by {@link findingId}. */
+  saidOf(findingIds: readonly string[]): { readonly nodeId: string; readonly finding: Finding }[] {
+    return [...this.#answers].flatMap(([nodeId, { findings }]) =>
+      findings
+        .filter((one) => findingIds.includes(findingId(one)))
+        .map((finding) => ({ nodeId, finding })),
+    )
+  }
+
+  /** Queries the sources, and resolves with whether any has new findings. It never rejects. */
+  async ask(): Promise<boolean> {
+    const sources = new Set(this.#deps.sources().slice(0, ASKED_MAX))
+    for (const known of [this.#answers, this.#collectors])
+      for (const nodeId of known.keys()) if (!sources.has(nodeId)) known.delete(nodeId)
+    const waiting = sources.values()
+    let hasNews = false
+    const askInTurn = async (): Promise<void> => {
+      for (const nodeId of waiting) if (await this.#askOne(nodeId)) hasNews = true
+    }
+    await Promise.all(Array.from({ length: ASKED_AT_ONCE }, askInTurn))
+    return hasNews
+  }
+
+  /** Drops all findings, and polls only these nodes, which collect cases. It never rejects. */
+  async onlySupply(nodeIds: readonly string[]): Promise<void> {
+    this.#answers.clear()
+    await Promise.all(nodeIds.map((nodeId) => this.#poll(nodeId, ANY_STATE)))
+  }
+
+  stop(): void {
+    this.#stopping.abort(new Error('the node is stopping'))
+  }
+
+  async #askOne(nodeId: string): Promise<boolean> {
+    const known = this.#answers.get(nodeId)
+    const answer = await this.#poll(nodeId, known?.state)
+    // Failure detection decides whether the node is down. Its last answer stays valid until then.
+    if (answer === undefined) return false
+    const heard = {
+      at: this.#deps.clock.wall(),
+      findings: answer.findings ?? known?.findings ?? [],
+    }
+    const last = this.#lastAnswers
+    last.delete(nodeId)
+    last.set(nodeId, heard)
+    if (last.size > LAST_ANSWERS_MAX) last.delete(last.keys().next().value as string)
+    if (answer.findings === undefined) return false
+    this.#answers.set(nodeId, { ...heard, state: answer.state })
+    return true
+  }
+
+  /** Resolves with undefined if the node gives no valid answer. */
+  async #poll(nodeId: string, state: string | undefined): Promise<HeardProblems | undefined> {
+    const { callNode, cases, catalog, clock, clusterId } = this.#deps
+    const { signal } = this.#stopping
     const target = catalog
       .functionsNamed(PROBLEMS_FUNCTION)
       .find(({ node_id }) => node_id === nodeId)
-    if (target === undefined) return false
-    const known = answers.get(nodeId)
+    if (target === undefined || signal.aborted) return undefined
     try {
       const said = await callNode(
         target,
-        { args: pollArguments(known?.state, deps.cases()?.take(nodeId)) },
-        ownCall(deps, caller, PROBLEMS_FUNCTION, ANSWER_MS, stopping.signal),
+        { args: pollArguments(state, cases()?.take(nodeId)) },
+        ownCall(this.#deps, ownCaller(clusterId), PROBLEMS_FUNCTION, ANSWER_MS, signal),
       )
       const answer = readProblemsAnswer(said instanceof RawJson ? said.parse() : said, clock.wall())
-      if (answer === undefined || stopping.signal.aborted) return false
-      deps.cases()?.prepare(nodeId, target.cluster_id, answer.wantedCases)
-      const findings = answer.findings ?? known?.findings ?? []
-      lastAnswers.delete(nodeId)
-      lastAnswers.set(nodeId, { at: clock.wall(), findings })
-      if (lastAnswers.size > LAST_ANSWERS_MAX)
-        lastAnswers.delete(lastAnswers.keys().next().value as string)
-      if (answer.findings === undefined) return false
-      answers.set(nodeId, { state: answer.state, at: clock.wall(), findings: answer.findings })
-      return true
+      if (answer === undefined || signal.aborted) return undefined
+      cases()?.prepare(nodeId, target.cluster_id, answer.wantedCases)
+      if (answer.wantedCases && target.cluster_id === clusterId) this.#collectors.add(nodeId)
+      else this.#collectors.delete(nodeId)
+      return answer
     } catch {
-      // Failure detection decides whether the node is down. Its last answer stays valid until then.
-      return false
+      return undefined
     }
-  }
-
-  async function askAll(): Promise<void> {
-    const waiting = deps.sources().slice(0, ASKED_MAX)
-    const isSource = new Set(waiting)
-    answers = new Map([...answers].filter(([nodeId]) => isSource.has(nodeId)))
-    let hasNews = false
-    const askInTurn = async (): Promise<void> => {
-      for (
-        let next = waiting.shift();
-        next !== undefined && !stopping.signal.aborted;
-        next = waiting.shift()
-      ) {
-        if (await askOne(next)) hasNews = true
-      }
-    }
-    await Promise.all(Array.from({ length: ASKED_AT_ONCE }, askInTurn))
-    if (hasNews && !stopping.signal.aborted) onNews()
-  }
-
-  return {
-    /** Whether the node has ever sent its findings, and is still among the sources. */
-    hasAnswered: (nodeId: string) => answers.has(nodeId),
-    /** Returns a node's last answer, even if the node is now down. */
-    lastAnswerOf: (nodeId: string) => lastAnswers.get(nodeId),
-    /**
-     * Returns the findings of the current sources, with the relative times in their text brought up
-     * to date.
-     */
-    findings: () =>
-      [...answers.values()].flatMap(({ at, findings }) =>
-        findings.map((one) => inWordsOfNow(one, clock.wall() - at)),
-      ),
-    /**
-     * Returns the nodes that report one of these findings, which are identified by
-     * {@link findingId}.
-     */
-    witnessesOf: (findingIds: readonly string[]) =>
-      [...answers]
-        .filter(([, { findings }]) => findings.some((one) => findingIds.includes(findingId(one))))
-        .map(([nodeId]) => nodeId),
-    /** Returns each node's findings for these findings. */
-    saidOf: (findingIds: readonly string[]) =>
-      [...answers].flatMap(([nodeId, { findings }]) =>
-        findings
-          .filter((one) => findingIds.includes(findingId(one)))
-          .map((finding) => ({ nodeId, finding })),
-      ),
-    /** Queries the sources, unless a round of queries is already running. */
-    ask() {
-      if (isAsking) return
-      isAsking = true
-      void askAll().finally(() => {
-        isAsking = false
-      })
-    },
-    stop: () => stopping.abort(new Error('the node is stopping')),
   }
 }
 
@@ -138,7 +158,7 @@ function pollArguments(state: string | undefined, cases: unknown): unknown[] {
 }
 
 /** @param seconds The time since the node reported the finding. */
-function inWordsOfNow(finding: Finding, seconds: number): Finding {
+export function inWordsOfNow(finding: Finding, seconds: number): Finding {
   const { evidence, summary } = finding
   return {
     ...finding,

@@ -19,12 +19,16 @@ import {
 } from '../../../core/telemetry/index.ts'
 import {
   type Acknowledgement,
+  ORIGIN_KINDS,
+  type PathStep,
   PROBLEMS_FUNCTION,
+  type ProblemOrigin,
   RawJson,
   SEVERITIES,
   type WaitChain,
 } from '../../../core/wire/index.ts'
 import type { CaseCollector } from './case-exchange.ts'
+import { FindingsVersion } from './findings-version.ts'
 
 export interface ProblemsAnswer {
   /** A version tag for the findings. A caller that presents this tag already has them. */
@@ -44,18 +48,18 @@ export interface HeardProblems {
   readonly wantedCases?: unknown
 }
 
-const FINDINGS_MAX = 100
+/** A node that polls only to supply cases presents this tag, and gets no findings. */
+export const ANY_STATE = '*'
+
+const FINDINGS_MAX = 300
 /** Answers are cached for this long. */
 const ANSWERS_STAND_MS = 1_000
-/** How stale the numbers in the findings' text may become: a minimum, and a time per finding. */
-const FIGURES_STAND_MS = 15_000
-const FIGURES_STAND_EACH_MS = 1_000
 
 export interface ProblemsFunctionDeps {
   readonly clock: Clock
-  /**
-   * Returns the findings, which may be a few seconds old, or undefined before the node has started.
-   */
+  /** Returns the findings of the latest examination, if the node examines itself regularly. */
+  latest?(): readonly Finding[] | undefined
+  /** Examines any other node. Returns undefined before it has started. */
   examined(): readonly Finding[] | undefined
   /** Returns undefined if the node has no monitoring. */
   cases?(): CaseCollector | undefined
@@ -67,43 +71,13 @@ export function problemsFunction({
   cases,
   clock,
   examined,
+  latest,
 }: ProblemsFunctionDeps): SystemFunction {
+  let source: readonly Finding[] | undefined
   let findings: readonly Finding[] = []
   let untilMs = Number.NEGATIVE_INFINITY
-  let state = 0
-  let text = ''
-  let figures = ''
-  let figuresUntilMs = Number.NEGATIVE_INFINITY
-  const instance = clock.wall().toString(36)
-
-  /**
-   * A change in the set of findings is published immediately. The numbers in their text change
-   * constantly, so they are resent only after a delay that grows with the number of findings.
-   */
-  function refresh(nowMs: number): void {
-    findings = (examined() ?? []).slice(0, FINDINGS_MAX)
-    untilMs = nowMs + ANSWERS_STAND_MS
-    const now = JSON.stringify(
-      findings.map(
-        ({ acknowledged, code, minor, profile, severity, subject, waits, withdrawnAt }) => [
-          code,
-          severity,
-          subject,
-          acknowledged?.at,
-          withdrawnAt,
-          minor,
-          profile,
-          waits?.at,
-        ],
-      ),
-    )
-    const said = findings.flatMap(({ evidence, summary }) => [summary, ...evidence]).join('\n')
-    if (now === text && (said === figures || nowMs < figuresUntilMs)) return
-    state++
-    text = now
-    figures = said
-    figuresUntilMs = nowMs + Math.max(FIGURES_STAND_MS, findings.length * FIGURES_STAND_EACH_MS)
-  }
+  let state = ''
+  const version = new FindingsVersion(clock)
 
   return {
     name: PROBLEMS_FUNCTION,
@@ -114,14 +88,21 @@ export function problemsFunction({
           caller.viewerCluster,
         )
       const nowMs = clock.monotonic()
-      if (nowMs >= untilMs) refresh(nowMs)
+      // A node that asks because it has heard of new findings must not get the previous ones.
+      if (nowMs >= untilMs || latest?.() !== source) {
+        source = latest?.()
+        findings = (source ?? examined() ?? []).slice(0, FINDINGS_MAX)
+        state = version.of(findings)
+        untilMs = nowMs + ANSWERS_STAND_MS
+      }
       const wanted = cases?.()?.wanted() ?? []
       const answer = {
-        state: `${instance}.${state}`,
+        state,
         observed_at: clock.wall(),
         ...(wanted.length > 0 && { wanted_cases: wanted }),
       }
-      return known === answer.state ? answer : { ...answer, suspicions: findings.map(asSuspicion) }
+      const isWanted = known !== state && known !== ANY_STATE
+      return isWanted ? { ...answer, suspicions: findings.map(asSuspicion) } : answer
     },
     options: {
       authorize,
@@ -147,6 +128,12 @@ const caseAmounts = {
   total: optional(number),
   blockedMs: optional(number),
 }
+export const checkPathStep = record<PathStep>({ kind: text, name: text, service: optional(text) })
+export const checkOrigin = record<ProblemOrigin>({
+  is: text,
+  step: checkPathStep,
+  candidates: optional(listOf(checkPathStep)),
+})
 const affectedCases = record({
   ...caseAmounts,
   kind: optional(text),
@@ -159,106 +146,105 @@ const affectedCases = record({
     record({ ms: number, addedMs: number, share: optional(number), isLine: optional(flag) }),
   ),
 })
-const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
-  state: text,
-  observed_at: time,
-  suspicions: optional(
+export const checkSuspicion = record<Suspicion>({
+  severity: text,
+  code: text,
+  node: text,
+  subject: text,
+  summary: text,
+  subjects: listOf(record({ kind: text, id: text, text })),
+  evidence: listOf(text),
+  remedy: text,
+  command: text,
+  work: optional(
+    record({
+      kind: text,
+      name: text,
+      service: optional(text),
+      operation: optional(text),
+      by: optional(text),
+      delay_ms: optional(number),
+      harm: optional(number),
+      is_circle: optional(flag),
+      is_loop: optional(flag),
+    }),
+  ),
+  harm: optional(
+    record({
+      ...{ share: number, count: number, seconds: number },
+      ...{ isOfOneNode: optional(flag), wasOutage: optional(flag) },
+    }),
+  ),
+  service: optional(text),
+  origin: optional(checkOrigin),
+  relatedWork: optional(record({ kind: text, name: text })),
+  hasSurged: optional(flag),
+  isUnsent: optional(flag),
+  wantsProfile: optional(text),
+  badCases: optional(record({ kind: text, name: text, service: optional(text), symptom: text })),
+  traces: optional(record({ bad: optional(text), good: optional(text) })),
+  stuck: optional(record({ kind: text, name: text, service: optional(text) })),
+  waits: optional(
+    record<WaitChain>({
+      ...{ at: time, end: text, subject: text, work: text, summary: text, remedy: text },
+      ...{ is_cause: flag, is_contended: flag, is_partial: flag, place: optional(text) },
+      links: listOf(record({ who: text, waits_for: orNull(text), ms: number, summary: text })),
+    }),
+  ),
+  profile: optional(text),
+  machine: optional(text),
+  place: optional(text),
+  nodes: optional(listOf(text)),
+  many: optional(text),
+  minor: optional(flag),
+  isCompletion: optional(flag),
+  unexplained: optional(text),
+  detail: optional(text),
+  afterChange: optional(text),
+  since: optional(number),
+  refutedBy: optional(listOf(text)),
+  alerts: optional(listOf(text)),
+  acknowledged: optional(
+    record({ at: time, by: text, note: optional(text), until: optional(time) }),
+  ),
+  withdrawnAt: optional(time),
+  causes: optional(listOf(text)),
+  effects: optional(listOf(text)),
+  parts: optional(
     listOf(
-      record<Suspicion>({
-        severity: text,
-        code: text,
-        node: text,
-        subject: text,
-        summary: text,
-        subjects: listOf(record({ kind: text, id: text, text })),
-        evidence: listOf(text),
-        remedy: text,
-        command: text,
-        work: optional(
-          record({
-            kind: text,
-            name: text,
-            operation: optional(text),
-            by: optional(text),
-            delay_ms: optional(number),
-            harm: optional(number),
-            is_circle: optional(flag),
-            is_loop: optional(flag),
-          }),
-        ),
-        harm: optional(
-          record({
-            ...{ share: number, count: number, seconds: number },
-            ...{ isOfOneNode: optional(flag), wasOutage: optional(flag) },
-          }),
-        ),
-        relatedWork: optional(record({ kind: text, name: text })),
-        hasSurged: optional(flag),
-        isUnsent: optional(flag),
-        wantsProfile: optional(text),
-        badCases: optional(record({ kind: text, name: text, symptom: text })),
-        traces: optional(record({ bad: optional(text), good: optional(text) })),
-        stuck: optional(record({ kind: text, name: text })),
-        waits: optional(
-          record<WaitChain>({
-            ...{ at: time, end: text, subject: text, work: text, summary: text, remedy: text },
-            ...{ is_cause: flag, is_contended: flag, is_partial: flag, place: optional(text) },
-            links: listOf(
-              record({ who: text, waits_for: orNull(text), ms: number, summary: text }),
-            ),
-          }),
-        ),
-        profile: optional(text),
-        machine: optional(text),
-        place: optional(text),
-        nodes: optional(listOf(text)),
-        many: optional(text),
-        minor: optional(flag),
-        isCompletion: optional(flag),
-        unexplained: optional(text),
-        detail: optional(text),
-        afterChange: optional(text),
-        since: optional(number),
-        refutedBy: optional(listOf(text)),
-        alerts: optional(listOf(text)),
-        acknowledged: optional(
-          record({ at: time, by: text, note: optional(text), until: optional(time) }),
-        ),
-        withdrawnAt: optional(time),
-        causes: optional(listOf(text)),
-        effects: optional(listOf(text)),
-        parts: optional(
-          listOf(
-            record({
-              effect: text,
-              share: number,
-              of: optional(text),
-              isJoint: optional(flag),
-              cases: optional(affectedCases),
-              delayMs: optional(number),
-            }),
-          ),
-        ),
-        delayMs: optional(number),
-        explainsMs: optional(number),
-        namedRun: optional(text),
+      record({
+        effect: text,
+        share: number,
+        of: optional(text),
+        isJoint: optional(flag),
+        isUpward: optional(flag),
         cases: optional(affectedCases),
-        explainsCases: optional(
-          record({
-            ...caseAmounts,
-            endings: optional(listOf(text)),
-            kinds: optional(listOf(text)),
-            count: optional(number),
-            countAtAnyNode: optional(number),
-            since: optional(time),
-            waits: optional(listOf(text)),
-          }),
-        ),
-        acted: optional(listOf(record({ from: time, until: time }))),
-        seenAt: optional(listOf(time)),
+        delayMs: optional(number),
       }),
     ),
   ),
+  delayMs: optional(number),
+  explainsMs: optional(number),
+  namedRun: optional(text),
+  cases: optional(affectedCases),
+  explainsCases: optional(
+    record({
+      ...caseAmounts,
+      endings: optional(listOf(text)),
+      kinds: optional(listOf(text)),
+      count: optional(number),
+      countAtAnyNode: optional(number),
+      since: optional(time),
+      waits: optional(listOf(text)),
+    }),
+  ),
+  acted: optional(listOf(record({ from: time, until: time }))),
+  seenAt: optional(listOf(time)),
+})
+const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
+  state: text,
+  observed_at: time,
+  suspicions: optional(listOf(checkSuspicion)),
 })
 
 const CODE = /^[a-z][a-z0-9_]{0,63}$/
@@ -281,46 +267,72 @@ const CHAIN_TEXT_MAX = 1_000
 export function readProblemsAnswer(value: unknown, now: number): HeardProblems | undefined {
   if (check(value) !== undefined) return undefined
   const answer = value as ProblemsAnswer
-  const ahead = answer.observed_at - now
   return {
     state: answer.state,
     ...(answer.wanted_cases && { wantedCases: answer.wanted_cases }),
     ...(answer.suspicions && {
-      findings: answer.suspicions
-        .slice(0, FINDINGS_MAX)
-        .filter(({ code, severity }) => CODE.test(code) && SEVERITIES.includes(severity))
-        .map(readSuspicion)
-        .map((one) => ({
-          ...one,
-          ...(one.since !== undefined && { since: one.since - ahead }),
-          ...(one.explainsCases?.since !== undefined && {
-            explainsCases: { ...one.explainsCases, since: one.explainsCases.since - ahead },
-          }),
-          ...(one.acknowledged && { acknowledged: atOwnTime(one.acknowledged, ahead) }),
-          ...(one.withdrawnAt !== undefined && { withdrawnAt: one.withdrawnAt - ahead }),
-          ...(one.waits && { waits: heardChain(one.waits, ahead) }),
-          command: isKnownCommand(one.command) ? one.command : '',
-          subjects: one.subjects.filter(({ kind }) => SUBJECT_KINDS.has(kind)).slice(0, LINES_MAX),
-          evidence: one.evidence.slice(0, LINES_MAX),
-          causes: one.causes?.slice(0, NAMES_MAX) ?? [],
-          effects: one.effects?.slice(0, NAMES_MAX) ?? [],
-          ...(one.parts && { parts: one.parts.slice(0, NAMES_MAX) }),
-          ...(one.acted && {
-            acted: one.acted
-              .slice(-NAMES_MAX)
-              .map(({ from, until }) => ({ from: from - ahead, until: until - ahead })),
-          }),
-          ...(one.seenAt && { seenAt: one.seenAt.slice(-NAMES_MAX).map((at) => at - ahead) }),
-          // Alert ids are dropped, because they are meaningful only on the node that raised them.
-          alerts: [],
-        })),
+      findings: heardFindings(answer.suspicions, answer.observed_at - now),
     }),
   }
 }
 
+/** @param ahead How many seconds the clock that produced the times is ahead of this node's. */
+export function heardFindings(suspicions: readonly Suspicion[], ahead: number): Finding[] {
+  return suspicions
+    .slice(0, FINDINGS_MAX)
+    .filter(({ code, severity }) => CODE.test(code) && SEVERITIES.includes(severity))
+    .map(readSuspicion)
+    .map((one) => ({
+      ...one,
+      ...(one.since !== undefined && { since: one.since - ahead }),
+      ...(one.explainsCases?.since !== undefined && {
+        explainsCases: { ...one.explainsCases, since: one.explainsCases.since - ahead },
+      }),
+      ...(one.acknowledged && { acknowledged: atOwnTime(one.acknowledged, ahead) }),
+      ...(one.withdrawnAt !== undefined && { withdrawnAt: one.withdrawnAt - ahead }),
+      ...(one.waits && { waits: heardChain(one.waits, ahead) }),
+      origin: one.origin && heardOrigin(one.origin),
+      command: isKnownCommand(one.command) ? one.command : '',
+      subjects: one.subjects.filter(({ kind }) => SUBJECT_KINDS.has(kind)).slice(0, LINES_MAX),
+      evidence: one.evidence.slice(0, LINES_MAX),
+      causes: one.causes?.slice(0, NAMES_MAX) ?? [],
+      effects: one.effects?.slice(0, NAMES_MAX) ?? [],
+      ...(one.parts && { parts: one.parts.slice(0, NAMES_MAX) }),
+      ...(one.acted && {
+        acted: one.acted
+          .slice(-NAMES_MAX)
+          .map(({ from, until }) => ({ from: from - ahead, until: until - ahead })),
+      }),
+      ...(one.seenAt && { seenAt: one.seenAt.slice(-NAMES_MAX).map((at) => at - ahead) }),
+      // Alert ids are dropped, because they are meaningful only on the node that raised them.
+      alerts: [],
+    }))
+}
+
+/** An origin is stored with its problem, so it keeps only known members of a bounded size. */
+export function heardOrigin({ candidates, is, step }: ProblemOrigin): ProblemOrigin | undefined {
+  if (!ORIGIN_KINDS.includes(is)) return undefined
+  return {
+    is,
+    step: heardStep(step),
+    ...(candidates && { candidates: candidates.slice(0, LINES_MAX).map(heardStep) }),
+  }
+}
+
+export function heardStep({ kind, name, service }: PathStep): PathStep {
+  return {
+    kind: cut(kind),
+    name: cut(name),
+    ...(service !== undefined && { service: cut(service) }),
+  }
+}
+
+function cut(words: string): string {
+  return copiedText(words, CHAIN_TEXT_MAX)
+}
+
 /** A chain is stored with its problem, so it keeps only known members of a bounded size. */
 function heardChain(chain: WaitChain, ahead: number): WaitChain {
-  const cut = (words: string): string => copiedText(words, CHAIN_TEXT_MAX)
   const { at, end, is_cause, is_contended, is_partial, links, remedy, subject, summary } = chain
   return {
     ...{ at: at - ahead, end: cut(end), subject: cut(subject), is_cause, is_contended, is_partial },

@@ -84,7 +84,7 @@ it('an incident is resolved exactly once after a restart if its cause ended in t
   const rule = { rule_id: 'all', name: 'all', conditions: {}, enabled: true, priority: 1 }
   const run = async (latencyMs: number) => {
     const alerts = new Alerts(env)
-    const watch = new ThresholdWatch(env)
+    const watch = new ThresholdWatch(env, { thresholds: ALERT_PRESETS.production })
     watch.observe((key, now) => alerts.show(key, now))
     const notifier = new Notifier(env, { pagerduty }, {
       ...{ channels: [{ ...channel, min_severity: 'info', rate_limit_per_minute: 10 }] },

@@ -1,8 +1,9 @@
 import { expect, it } from 'vitest'
+import { finding } from '../../../../test/support/problem-fabric.ts'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import type { Silence } from '../../../core/wire/index.ts'
 import { Alerts } from '../../../observe/diagnosis/alerts/alerts.ts'
-import { mayCover } from '../../../observe/diagnosis/index.ts'
+import { mayCover, ProblemBook } from '../../../observe/diagnosis/index.ts'
 import { QuietAlerts } from './quiet-alerts.ts'
 
 function createNode() {
@@ -10,9 +11,12 @@ function createNode() {
   const alerts = new Alerts(env)
   const silenced = new Set<string>()
   const sent: string[] = []
+  const problems = new ProblemBook(env)
+  problems.observe((problem) => alerts.showProblem(problem, 'oak'))
   const quiet = new QuietAlerts({
     clock: env.clock,
     alerts,
+    problems,
     notifier: { handle: ({ alert, type }) => void sent.push(`${type} ${alert.node_id}`) },
     mayBeSilenced: (alert) =>
       [...silenced].some((id) =>
@@ -30,7 +34,7 @@ function createNode() {
     })
     return id
   }
-  return { env, alerts, silenced, sent, quiet, raise }
+  return { env, alerts, problems, silenced, sent, quiet, raise }
 }
 
 it('an alert about planned work sends no notification, unless it outlasts the silence', async () => {
@@ -76,4 +80,18 @@ it('an alert that is silenced after it fired is not escalated further', async ()
   quiet.review()
   await env.advance(20_000)
   expect(sent).toEqual(['fired a', 'acknowledged a'])
+})
+
+it.each([
+  ['function_failing', 35],
+  ['work_failing', 15],
+])('the alert about %s waits until the walk can know its origin', async (code, seconds) => {
+  const { env, problems, sent } = createNode()
+  const since = env.clock.wall()
+  await env.advance(4_000)
+  problems.update([finding(code, 'a', { since, work: { kind: 'call', name: 'pay' } })])
+  await env.advance(1_000 * seconds - 5_000)
+  expect(sent).toEqual([])
+  await env.advance(1_000)
+  expect(sent).toEqual(['fired a'])
 })

@@ -12,10 +12,11 @@ import {
   type AlertHistoryRecord,
   problemOfAlert,
 } from '../../../core/telemetry/index.ts'
-import type { Alerts, Notifier } from '../../../observe/diagnosis/index.ts'
+import { isDegradation } from '../../../core/wire/index.ts'
+import type { Alerts, Notifier, ProblemBook } from '../../../observe/diagnosis/index.ts'
 
 export interface QuietAlertsDeps {
-  readonly clock: Pick<Clock, 'monotonic'>
+  readonly clock: Clock
   readonly alerts: Pick<Alerts, 'live'>
   readonly notifier: Pick<Notifier, 'handle'>
   /** Whether any silence is active. */
@@ -23,10 +24,16 @@ export interface QuietAlertsDeps {
   /** Whether an active silence could cover a threshold alert whose cause is not known yet. */
   mayBeSilenced(alert: AlertHistoryRecord): boolean
   isSilenced(alert: AlertHistoryRecord): boolean
+  readonly problems: Pick<ProblemBook, 'find'>
 }
 
 /** Long enough for the node to check its problems twice. */
 const WAIT_MS = 10_000
+/**
+ * A rule sees failing work within seconds, but not where the failures come from. The detectors can
+ * tell that this long after they began.
+ */
+const TRACED_SECONDS = 35
 
 export class QuietAlerts {
   readonly #deps: QuietAlertsDeps
@@ -67,10 +74,21 @@ export class QuietAlerts {
         // The alert has already been sent. Acknowledging it prevents further escalation.
         notifier.handle({ type: 'acknowledged', alert })
         this.#held.set(id, clock.monotonic())
-      } else if (heldAtMs !== undefined && clock.monotonic() - heldAtMs >= WAIT_MS) {
+      } else if (
+        heldAtMs !== undefined &&
+        clock.monotonic() - heldAtMs >= WAIT_MS &&
+        !this.#isUntraced(id)
+      ) {
         this.#held.delete(id)
         notifier.handle({ type: 'fired', alert })
       }
     }
+  }
+
+  #isUntraced(alertId: string): boolean {
+    const { clock, problems } = this.#deps
+    const problem = problems.find(problemOfAlert(alertId) ?? '')
+    if (problem?.work === undefined || isDegradation(problem)) return false
+    return clock.wall() - problem.since < TRACED_SECONDS
   }
 }

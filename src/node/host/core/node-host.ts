@@ -59,6 +59,7 @@ export interface HostDeps {
   readonly declarations: Declarations
   readonly diagnostics: Diagnostics
   readonly tracer: Tracer
+  readonly httpTracer: MetersDeps['httpTracer']
   /** Returns the node's id. Its port is 0 until the node has one. */
   readonly nodeId: () => string
   /** A simulated machine, or undefined to use the real one. */
@@ -67,6 +68,10 @@ export interface HostDeps {
   readonly program: string | undefined
   /** The release of that application, from the settings or the environment. */
   readonly release: string | undefined
+  /**
+   * The service that the node is an instance of. A simulated node has only that of its settings.
+   */
+  readonly service: string | undefined
   /** Returns whether a connection came through one of the application's web servers. */
   readonly isFromWeb: (connectionId: string) => boolean
   /** Returns whether a setting was given explicitly. */
@@ -139,6 +144,7 @@ export class NodeHost {
   /** The settings whose values an operator has replaced, each with the name of that action. */
   readonly replacedSettings = new Map<string, string>()
   readonly release: string | undefined
+  readonly service: string | undefined
   readonly sharesQueues: boolean
   readonly storesHistory: boolean
   /** A passive node neither measures nor judges its own process. */
@@ -158,12 +164,13 @@ export class NodeHost {
     this.machine = deps.machine
     this.#program = deps.program
     this.release = deps.release
+    this.service = deps.service
     this.sharesQueues = this.settings.persistenceConfig?.mode === 'postgres'
     this.storesHistory = this.settings.persistenceConfig?.mode === 'sqlite'
     this.isPassive = deps.passiveStorage !== undefined
     const ownName = (): string => nodeName(settings.name, deps.nodeId())
     nameNode(env, ownName)
-    this.work = new WorkTable(env, ownName)
+    this.work = new WorkTable(env, ownName, deps.service)
     const work = deps.createMeters && this.work
     this.storage = createNodeStorage(
       env,
@@ -228,7 +235,12 @@ export class NodeHost {
   /** The origin of the work that the node's own application starts. */
   get ownOrigin(): WorkOrigin {
     if (this.#ownOrigin !== undefined) return this.#ownOrigin
-    const origin = this.work.origins.of({ program: this.#program, release: this.release })
+    const { release, service } = this
+    const origin = this.work.origins.of({
+      program: this.#program,
+      program_service: service,
+      release,
+    })
     // A node without a name goes by its address, which is final only once it has started.
     if (this.placement.fabric !== undefined) this.#ownOrigin = origin
     return origin
@@ -328,6 +340,7 @@ export class NodeHost {
       env,
       settings,
       work: this.work,
+      httpTracer: deps.httpTracer,
       waitingFunctions: declarations.waitingFunctions,
       release: deps.release,
       openCalls: () =>
@@ -385,7 +398,15 @@ export class NodeHost {
   #createSystems({ isFromWeb, isGiven, keyring, refusesQueues }: HostDeps): Systems {
     const { env, exchange, publications, settings, visibility } = this
     const machine = machineViews.get(settings)
-    const call = createOwnCalls(this.executor, env.random, settings.clusterId, () => this.ownOrigin)
+    const call = createOwnCalls(
+      {
+        env,
+        executor: this.executor,
+        callMeters: this.callMeters,
+        originWithin: () => this.ownOrigin,
+      },
+      settings.clusterId,
+    )
     return new Systems(this.declarations.definitions, {
       env,
       settings,

@@ -2,12 +2,12 @@
  * What a node offers to the fabric, as catalog entries without owner and timestamp. The announcer
  * adds those.
  */
+
 import type { Offer, Offers } from '../../../cluster/fabric/index.ts'
 import { type RegisteredFunction, sharesSpec, summaryOf } from '../../../core/rpc/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import { DRAINED_LABEL } from '../../../core/telemetry/index.ts'
 import {
-  compareCodePoints,
   encodeJson,
   type FunctionEntry,
   normalizeScope,
@@ -16,9 +16,9 @@ import {
   REPORT_FUNCTION,
   type Subscription,
   type TopicEntry,
-  type TransportEndpoint,
 } from '../../../core/wire/index.ts'
 import type { NodeHost } from '../core/node-host.ts'
+import { transportEndpoints } from './transport-endpoints.ts'
 
 export interface NodeOffers extends Offers {
   /** Returns the offer for one function, as {@link Offers.functions} lists it. */
@@ -128,33 +128,4 @@ function functionOffer(
     ...(sharesSpec(policy, spec) ? { rpc_spec: new RawJson(encodeJson(spec)) } : {}),
     spec_digest: spec.spec_digest,
   }
-}
-
-/**
- * Returns the endpoints for the node id and all advertised URLs. URLs without a scheme, host or
- * port are skipped.
- */
-function transportEndpoints(
-  nodeId: string,
-  advertisedUrls: readonly string[],
-): TransportEndpoint[] {
-  const endpoints: TransportEndpoint[] = []
-  for (const url of new Set([nodeId, ...advertisedUrls])) {
-    const match = /^([a-z]+):\/\/(.+):(\d+)/i.exec(url)
-    if (match === null) continue
-    const [endpoint, protocol = '', host = '', port] = match
-    endpoints.push({
-      connection_type: 'internal',
-      protocol: protocol.toLowerCase(),
-      host,
-      port: Number(port),
-      endpoint,
-    })
-  }
-  return endpoints.sort(
-    (a, b) =>
-      compareCodePoints(a.protocol, b.protocol) ||
-      compareCodePoints(a.host, b.host) ||
-      a.port - b.port,
-  )
 }

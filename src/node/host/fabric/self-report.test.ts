@@ -37,6 +37,7 @@ function reporting(nodes: number) {
   const startMs = env.clock.monotonic()
   let source: () => SelfReport | undefined = () => undefined
   let found: readonly Finding[] = []
+  let examined = (): void => {}
   const beat = () => void sent.push({ atMs: env.clock.monotonic() - startMs, report: source() })
   const reportWith = (given: typeof source) => {
     source = given
@@ -54,11 +55,15 @@ function reporting(nodes: number) {
     },
     vitals: () => VITALS,
     findings: () => found,
+    onExamined(observer) {
+      examined = observer
+      return () => {}
+    },
   })
   const find = (...these: Finding[]): void => {
     found = these
   }
-  return { env, sent, signs, stop, beat, find }
+  return { env, sent, signs, stop, beat, find, examined: () => examined() }
 }
 
 describe("a node's self-report", () => {
@@ -88,6 +93,15 @@ describe("a node's self-report", () => {
       await env.advance(1_000)
     }
     expect(sent).toHaveLength(1 + Math.floor(30_000 / reportPauseMs(1_000)))
+  })
+
+  it('tells new problems at once after an examination, also just after a regular report', async () => {
+    const { env, examined, find, sent, signs } = reporting(3)
+    await env.advance(6_100)
+    expect([sent.length, signs]).toEqual([1, []])
+    find(finding('queue_full', 'orders'))
+    examined()
+    expect([sent.length, signs]).toEqual([2, ['ws://neighbour:1']])
   })
 
   it('keeps the start time of a problem across checks, and ends when monitoring stops', async () => {

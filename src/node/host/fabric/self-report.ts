@@ -37,6 +37,8 @@ export interface SelfReportDeps {
   vitals(): Vitals
   /** Returns the problems found in this node's own facts. The result may be a few seconds old. */
   findings(): readonly Finding[]
+  /** Calls the observer whenever there may be new findings. */
+  onExamined(observer: () => void): Cancel
 }
 
 const LOOK_MS = 1_000
@@ -68,6 +70,7 @@ export function startSelfReports({
   fabric,
   nodeId,
   findings,
+  onExamined,
   vitals,
 }: SelfReportDeps): Cancel {
   const { announcer, peers, sync } = fabric
@@ -77,13 +80,14 @@ export function startSelfReports({
   let reported = '[]'
   let isNews = false
   let reportedMs = clock.monotonic()
+  let newsMs = reportedMs
 
   function report(): SelfReport {
     look()
     const text = JSON.stringify(problems)
-    isNews ||= text !== reported
-    reported = text
     reportedMs = clock.monotonic()
+    if (text !== reported) [isNews, newsMs] = [true, reportedMs]
+    reported = text
     const packed = packVitals(vitals())
     return problems.length === 0 ? packed : [packed, ...problems]
   }
@@ -95,21 +99,23 @@ export function startSelfReports({
     problems = problemsOf(found, nodeId, problems, clock.wall())
   }
 
-  announcer.reportWith(report)
-  const cancel = timers.every(LOOK_MS, () => {
+  function sendIfDue(): void {
     look()
     const nodes = peers.views.targetHint()
-    const waitedMs = clock.monotonic() - reportedMs
+    const nowMs = clock.monotonic()
     const isDue =
-      waitedMs >= reportIntervalMs(nodes) ||
-      (waitedMs >= reportPauseMs(nodes) && JSON.stringify(problems) !== reported)
+      nowMs - reportedMs >= reportIntervalMs(nodes) ||
+      (nowMs - newsMs >= reportPauseMs(nodes) && JSON.stringify(problems) !== reported)
     if (isDue) announcer.beat()
     if (!isNews) return
     isNews = false
     sync.sendHeartbeat(peers.sender.connectedWith('sync/1').slice(0, TOLD_MAX))
-  })
+  }
+
+  announcer.reportWith(report)
+  const stops = [timers.every(LOOK_MS, sendIfDue), onExamined(sendIfDue)]
   return () => {
-    cancel()
+    for (const stop of stops) stop()
     announcer.reportWith(() => undefined)
   }
 }

@@ -9,7 +9,7 @@ import { availableParallelism } from 'node:os'
 import { pathToFileURL } from 'node:url'
 import type { Piscina } from 'piscina'
 import { type LogScope, loggedError, markAnswered, silentLog } from '../../../core/base/index.ts'
-import type { WorkMeter } from '../../../core/telemetry/index.ts'
+import type { RunningCall } from '../../../core/rpc/index.ts'
 import {
   answeredError,
   errorLine,
@@ -101,7 +101,7 @@ export function createWorkerPool(options: WorkerPoolOptions) {
     /**
      * Runs a function in a worker thread. Rejects with the signal's reason once the signal has
      * aborted.
-     * @param meter Receives the time that the call has waited for a thread.
+     * @param call Its wait for a thread is recorded in the place of that for the event loop.
      * @throws {RpcError} With code 503 if too many calls are waiting, with code 1003 if no threads
      *   are allowed, or with the function's own code if it threw an RPC error.
      * @throws {Error} A copy of any other error that the function threw, without its class.
@@ -110,8 +110,10 @@ export function createWorkerPool(options: WorkerPoolOptions) {
       target: WorkerFunction,
       args: readonly unknown[],
       signal: AbortSignal,
-      meter?: WorkMeter,
+      call?: Pick<RunningCall, 'meter' | 'waitMs'>,
     ) {
+      const meter = call?.meter
+      if (call !== undefined) call.waitMs = undefined
       if (threadsMax === 0) throw noThreads()
       const task = `${target.export} of ${moduleUrl(target.module)}`
       if (log.debugOn) log.debug(`task started ${task}`)
@@ -121,7 +123,7 @@ export function createWorkerPool(options: WorkerPoolOptions) {
           { module: moduleUrl(target.module), exported: target.export, args },
           signal,
         )
-        meter?.waited(performance.now() - askedMs - outcome.ranMs)
+        meter?.waitedForThread(performance.now() - askedMs - outcome.ranMs)
         if (!outcome.ok) throw errorOf(outcome)
         if (log.debugOn) log.debug(`task ended ${task}`)
         return outcome.value

@@ -5,17 +5,26 @@
 import { types } from 'node:util'
 import {
   activeTraceId,
-  asStep,
+  asCall,
+  type CallerEnd,
   currentScope,
+  type Env,
+  hasOpenTelemetryContext,
   LinkedList,
   type OptionRules,
   optionProblem,
   optionRules,
-  type Random,
   type WorkScope,
   withTraceId,
 } from '../../../core/base/index.ts'
-import { type Executor, ownCaller, resultIn } from '../../../core/rpc/index.ts'
+import { RequestTimeoutError } from '../../../core/client/errors.ts'
+import {
+  type CallMeters,
+  type Executor,
+  ownCaller,
+  resultIn,
+  resultOf,
+} from '../../../core/rpc/index.ts'
 import type { WorkOrigin } from '../../../core/telemetry/index.ts'
 import {
   bareRequest,
@@ -33,6 +42,11 @@ export interface CallOptions {
   readonly versionConstraint?: string | undefined
   readonly targetCluster?: string | undefined
   /**
+   * How long to wait for the answer. The call then rejects with `RequestTimeoutError`, and the
+   * function may still run. The node's own limit for calls applies in any case, and is the default.
+   */
+  readonly timeoutMs?: number | undefined
+  /**
    * If false, a call whose function failed on another node resolves with `{ error, command, … }`
    * instead of rejecting. Default: true.
    */
@@ -46,26 +60,31 @@ export type OwnCall = (
 ) => Promise<unknown>
 
 const COMMAND = 'call'
-const { flag, object, text, texts } = optionRules
+/** No timer can span more, and the node's own limit comes first. */
+const TIMEOUT_MS_MAX = 2 ** 31 - 1
+const { flag, milliseconds, object, text, texts } = optionRules
 const OPTIONS: OptionRules<CallOptions> = {
   kwargs: object,
   locs: texts,
   functionId: text,
   versionConstraint: text,
   targetCluster: text,
+  timeoutMs: milliseconds,
   raiseRemoteFailures: flag,
 }
 
-/**
- * A failed call rejects with the same `RpcError` that a client would get.
- * @param originWithin Returns the origin of a call that is made inside other work.
- */
-export function createOwnCalls(
-  executor: Executor,
-  random: Random,
-  clusterId: string,
-  originWithin: (caller: string | undefined) => WorkOrigin,
-): OwnCall {
+/** What the calls need of their node. */
+interface CallingHost {
+  readonly env: Env
+  readonly executor: Executor
+  readonly callMeters: CallMeters | undefined
+  /** Returns the origin of a call that is made inside other work. */
+  originWithin(caller: string | undefined): WorkOrigin
+}
+
+/** A failed call rejects with the same error that a client would get. */
+export function createOwnCalls(host: CallingHost, clusterId: string): OwnCall {
+  const { env, executor } = host
   const own = { caller: ownCaller(clusterId), inFlight: new LinkedList<object>() }
 
   function call(
@@ -74,34 +93,57 @@ export function createOwnCalls(
     fun: string,
     args: readonly unknown[],
     scope?: WorkScope,
+    callerEnd?: CallerEnd,
   ): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const problem = optionProblem('a call', options, OPTIONS)
       if (problem !== undefined) throw new InvalidOptionError(problem)
       const traceKey = scope?.traceKey ?? activeTraceId()
-      const origin = scope && originWithin(scope.site?.label)
+      const origin = scope && host.originWithin(scope.site?.label)
       const source =
         (traceKey ?? origin) === undefined
           ? own
-          : { caller: own.caller, inFlight: own.inFlight, origin, traceKey }
+          : { caller: own.caller, inFlight: own.inFlight, origin, traceKey, callerEnd }
       // A call that asks for the report of each hop also gets those of its nested calls.
-      const parent = scope?.span?.context.hops === undefined ? undefined : scope.span
-      const respond = (text: string): void => {
+      // Otherwise the active span is the parent, if the application has a context manager.
+      const isParent = scope?.span?.context.hops !== undefined || !hasOpenTelemetryContext()
+      const parent = isParent ? scope?.span : undefined
+      const command = commandOf(options, fun, args)
+      const { timeoutMs = Number.POSITIVE_INFINITY } = options
+      const cancelTimer =
+        timeoutMs > TIMEOUT_MS_MAX
+          ? undefined
+          : env.timers.after(timeoutMs, () => {
+              const error = new RequestTimeoutError(
+                `'${fun}' did not answer within ${timeoutMs} ms`,
+              )
+              const from = origin ?? host.originWithin(undefined)
+              host.callMeters?.lost(fun, from, 'abandoned', 'the caller stopped waiting')
+              reject(withTraceId(error, traceKey ?? u))
+            })
+      const respond = (text: string, resultText?: string): void => {
+        cancelTimer?.()
+        const raises = options.raiseRemoteFailures !== false
         try {
-          resolve(resultIn(text, COMMAND, options.raiseRemoteFailures !== false))
+          resolve(
+            resultText === undefined
+              ? resultIn(text, COMMAND, raises)
+              : resultOf(resultText, raises),
+          )
         } catch (error) {
           reject(withTraceId(error, traceKey ?? u))
         }
       }
-      executor.execute(bareRequest(u, commandOf(options, fun, args)), source, respond, parent)
+      executor.execute(bareRequest(u, command), source, respond, parent)
     })
   }
 
   return (options, fun, ...args) => {
-    const u = random.ulid()
+    const u = env.random.ulid()
     const scope = currentScope()
     if (scope === undefined) return call(u, options, fun, args)
-    return asStep(scope, String(fun), u, () => call(u, options, fun, args, scope))
+    const request = { fun: String(fun), args: options?.kwargs ? [args, options.kwargs] : args }
+    return asCall(request, u, (end) => call(u, options, fun, args, scope, end))
   }
 }
 

@@ -9,6 +9,7 @@ import {
   type InContext,
   isThenable,
   outsideScopes,
+  SubscriberScopes,
 } from '../../../core/base/index.ts'
 import type { Exchange, Subscriber } from '../../../core/pubsub/index.ts'
 import { SubscriptionError } from '../../../core/pubsub/index.ts'
@@ -16,7 +17,6 @@ import type { Settings } from '../../../core/settings/index.ts'
 import type { WorkOrigin } from '../../../core/telemetry/index.ts'
 import { type Message, parseJson, type Subscription, sliceAt } from '../../../core/wire/index.ts'
 import type { TopicMeters } from '../../../observe/recording/index.ts'
-import { SubscriberScopes } from './subscriber-scopes.ts'
 
 export interface OwnSubscriptionDeps {
   readonly env: Env
@@ -101,9 +101,11 @@ export function subscribeProgram<T>(
   const scopes = meters && deps.settings.callGraph ? new SubscriberScopes(deps.env) : undefined
   const deliver = (message: Message): unknown => {
     const topic = meters?.delivered(message, deps.ownOrigin)
-    const handle = () => receive(new ReadMessage<T>(message))
+    const read = new ReadMessage<T>(message)
+    const handle = () => receive(read)
     // A publisher in this process calls its subscribers directly, but their work is not its own.
-    const run = () => outsideScopes(scopes && topic ? () => scopes.run(topic, handle) : handle)
+    const run = () =>
+      outsideScopes(scopes && topic ? () => scopes.run(topic, handle, read) : handle)
     return inContext(run)
   }
   return subscribeInProcess(deps, list, deliver, joining, (message, error) =>

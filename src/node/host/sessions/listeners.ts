@@ -27,6 +27,7 @@ import {
   type RemoteIdentity,
   type TlsOptions,
 } from '../../../core/transport/index.ts'
+import { WORK_MEMBERS_BYTES } from '../../../core/wire/index.ts'
 import { claimPort, releasePort } from '../runtime/process-ports.ts'
 
 export interface ListenersDeps {
@@ -262,6 +263,7 @@ export function connectionLimits(
     limits: {
       messageBytesMax: Math.max(settings.clientMessageBytesMax, settings.peerMessageBytesMax),
       receivedBytesMax: settings.clientMessageBytesMax,
+      toleratedBytes: WORK_MEMBERS_BYTES,
       streamBytesMax: settings.streamBytesMax,
       sendBufferBytesMax: settings.sendBufferBytesMax,
     },

@@ -1,4 +1,5 @@
 /** Refuses publications that are too large to reach their subscribers. */
+import { isNotExported } from '../../../core/base/index.ts'
 import type { LinkLimit, PathLimits, TopicExchange } from '../../../core/pubsub/index.ts'
 import { type Caller, knownUser } from '../../../core/rpc/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
@@ -21,6 +22,8 @@ const UNCHECKED_CHARACTERS = 1_024
 const SMALL_BYTES = 512 * 1_024
 /** The room for the routing headers and the trace context of a copy. */
 const ENVELOPE_BYTES = 2_048
+/** The most that `withKeptTrace` adds to the headers of a message. */
+const KEPT_TRACE_BYTES = 128
 
 export class PublicationSizes {
   readonly #settings: SizeSettings
@@ -40,7 +43,7 @@ export class PublicationSizes {
   /** @throws {MessageTooLargeError} If this node's connections or a needed link cannot carry it. */
   demand(message: Message, caller?: Caller): void {
     const { text, topic } = message
-    if (text.length < UNCHECKED_CHARACTERS) return
+    if (text.length - addedBytes(message) < UNCHECKED_CHARACTERS) return
     const { clientMessageBytesMax, peerMessageBytesMax } = this.#settings
     const lowestBytes = this.#limits?.lowestBytes ?? peerMessageBytesMax
     if (fits(message, Math.min(lowestBytes, peerMessageBytesMax, SMALL_BYTES))) return
@@ -62,7 +65,8 @@ export class PublicationSizes {
    */
   checkRelays(message: Message, caller?: Caller): Promise<SizeRefusal | undefined> | undefined {
     const { text, topic } = message
-    if (text.length < UNCHECKED_CHARACTERS || this.#limits === undefined) return undefined
+    if (text.length - addedBytes(message) < UNCHECKED_CHARACTERS || this.#limits === undefined)
+      return undefined
     if (fits(message, this.#limits.lowestBytes)) return undefined
     return this.#limits.beyond(topic)?.then((limit): SizeRefusal | undefined => {
       if (limit === 'unanswered')
@@ -81,8 +85,14 @@ function roomWithin(limitBytes: number, topic: string): number {
   return limitBytes - Math.min(ENVELOPE_BYTES, limitBytes >> 2) - Buffer.byteLength(topic)
 }
 
-function fits({ text, topic }: Message, limitBytes: number): boolean {
-  const bytesMax = roomWithin(limitBytes, topic)
+/** A trace id that the application has not asked for takes its room from the envelope. */
+function addedBytes({ trace }: Message): number {
+  return isNotExported(trace?.tracestate) ? KEPT_TRACE_BYTES : 0
+}
+
+function fits(message: Message, limitBytes: number): boolean {
+  const { text, topic } = message
+  const bytesMax = roomWithin(limitBytes, topic) + addedBytes(message)
   return text.length * 3 <= bytesMax || Buffer.byteLength(text) <= bytesMax
 }
 

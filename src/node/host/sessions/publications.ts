@@ -6,6 +6,7 @@
 import type { Rights } from '../../../cluster/authorization/index.ts'
 import type { PublicationKeeper, PublicationOutcome } from '../../../cluster/contract/index.ts'
 import type { Env, Tracer } from '../../../core/base/index.ts'
+import { keptContextIn } from '../../../core/client/traced-call.ts'
 import {
   deliverTraced,
   type PathLimits,
@@ -202,8 +203,16 @@ export class Publications {
 
   #ownMessage(...[topic, payload, headers]: Parameters<Publications['own']>): Message {
     const message = this.#encoded(topic, payload, this.#deps.env.random.ulid(), headers)
-    this.#sizes.demand(message)
-    return tracedMessage(message, headers)
+    const traced = this.#traced(message, headers)
+    this.#sizes.demand(traced)
+    return traced
+  }
+
+  #traced(message: Message, headers: Readonly<Record<string, unknown>> | undefined): Message {
+    const trace = keptContextIn(headers)
+    if (trace === undefined) return tracedMessage(message, headers)
+    const { messageId, publisher, text, timestamp, topic } = message
+    return { topic, timestamp, messageId, publisher, text, trace }
   }
 
   #encoded(

@@ -49,6 +49,7 @@ import {
   type Subscription,
   scanRpcRequest,
   splitCaller,
+  splitSentAt,
   splitTraceKey,
 } from '../../../core/wire/index.ts'
 import type { ClientCalls } from '../processes/calls/client-calls.ts'
@@ -74,6 +75,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   origin: WorkOrigin | undefined
   /** It is set while a frame that names its trace is served. */
   traceKey: string | undefined
+  /** It is set while a frame that says when it was sent is served. */
+  sending: RequestSource['sending']
   /** Handles the client's calls if the node is one of several processes of a machine. */
   machineCalls: ClientCalls | undefined
   /** Set only if the client is one of the application's users. */
@@ -190,7 +193,9 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
 
   #nested(caller: string, frame: string): void {
     const { origin } = this
-    const [traceKey, text] = splitTraceKey(frame)
+    const [traceKey, timed] = splitTraceKey(frame)
+    const [at, text] = splitSentAt(timed)
+    this.sending = at === undefined ? undefined : { at, sender: this }
     this.traceKey = traceKey
     this.origin = this.#deps.records.originWithin(origin, caller)
     try {
@@ -200,6 +205,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     } finally {
       this.origin = origin
       this.traceKey = undefined
+      this.sending = undefined
     }
   }
 

@@ -3,6 +3,7 @@
  */
 
 import type { Catalog } from '../../../cluster/fabric/index.ts'
+import { callerLabel, identityOf } from '../../../core/base/index.ts'
 import { nearestName } from '../../../core/telemetry/index.ts'
 import {
   type Gaps,
@@ -79,7 +80,7 @@ export function queuesOf(
 
 async function investigate(
   deps: InvestigationDeps,
-  { id, kind, name, problem: problemId, since }: InvestigationQuestion,
+  { id, kind, name, problem: problemId, service, since }: InvestigationQuestion,
   sources: FabricReadings,
 ): Promise<Investigation> {
   const { problems } = deps
@@ -94,10 +95,10 @@ async function investigate(
   const names = new Set<string>()
   for (const seconds of NAMED_SECONDS) {
     const range = { since: deps.now() - seconds, until: deps.now() }
-    const { work } = await deps.work.summaries({ kind, all: true, routes: true }, range)
+    const { work } = await deps.work.summaries({ kind, service, all: true, routes: true }, range)
     for (const one of work) names.add(one.name)
     const only = kindOf(name, work)
-    if (only !== undefined) return investigator.ofWork({ kind: only, name }, since)
+    if (only !== undefined) return investigator.ofWork(subjectAmong(work, only, name), since)
     const run = isBare ? await sources.anyRun(name) : undefined
     if (run !== undefined) return ofJob(run)
   }
@@ -127,6 +128,21 @@ function kindOf(name: string, work: readonly WorkSubject[]): WorkSubject['kind']
   const [only, ...others] = kinds.length > 1 ? kinds.filter((one) => one !== 'connection') : kinds
   if (others.length === 0) return only
   throw new RequestRefusal(400, `'${name}' is ambiguous: give its kind, ${kinds.join(' or ')}`)
+}
+
+/** @throws {RequestRefusal} If several services have a route of that name. */
+function subjectAmong(
+  work: readonly WorkSubject[],
+  kind: WorkSubject['kind'],
+  name: string,
+): WorkSubject {
+  const named = work.filter((one) => one.kind === kind && one.name === name)
+  const services = [...new Set(named.flatMap(({ service }) => service ?? []))].sort()
+  if (services.length <= 1) return identityOf({ kind, name, service: services[0] })
+  throw new RequestRefusal(
+    400,
+    `'${name}' is ambiguous: give its service, ${services.join(' or ')}`,
+  )
 }
 
 function subjectOfQueue(queue: string): WorkSubject {
@@ -165,15 +181,16 @@ class FabricReadings implements InvestigationSources {
   }
 
   async rows(range: TimeRange) {
-    return this.#counted(await this.#deps.work.rows({}, range, ['caller', 'program', 'reason']))
+    const labels = ['caller', 'program', 'reason', 'service', 'via'] as const
+    return this.#counted(await this.#deps.work.rows({ callerEnds: true }, range, labels))
   }
 
   async placedRows(range: TimeRange, subjects: readonly WorkSubject[]) {
-    const labels = ['node', 'release', 'version', 'program', 'caller', 'entry'] as const
+    const labels = ['service', 'node', 'release', 'version', 'program', 'caller', 'entry'] as const
     const filters = [{ kind: 'resource' } as const, ...subjects.filter(isNoResource)]
     const all = await Promise.all(
-      filters.map(async ({ kind, name }: Partial<WorkSubject>) =>
-        this.#counted(await this.#deps.work.rows({ kind, name }, range, labels)),
+      filters.map(async ({ kind, name, service }: Partial<WorkSubject>) =>
+        this.#counted(await this.#deps.work.rows({ kind, name, service }, range, labels)),
       ),
     )
     return { rows: all.flatMap(({ rows }) => rows), seconds: all[0]?.seconds ?? 0 }
@@ -192,7 +209,11 @@ class FabricReadings implements InvestigationSources {
       const rows = (byStart.get(start) ?? []).map((row) => ({
         ...row,
         name: subject.name,
-        labels: { ...row.labels, ...(row.name !== '' && { reason: row.name }) },
+        labels: {
+          ...row.labels,
+          service: subject.service,
+          ...(row.name !== '' && { reason: row.name }),
+        },
       }))
       return { start, seconds: step, rows }
     })
@@ -203,7 +224,7 @@ class FabricReadings implements InvestigationSources {
   }
 
   cases(
-    { kind, name }: WorkSubject,
+    { kind, name, service }: WorkSubject,
     range: TimeRange,
     symptom: 'failed' | 'slow',
     refusedWith?: string,
@@ -211,16 +232,16 @@ class FabricReadings implements InvestigationSources {
     const work: WorkViews = this.#deps.work
     // Attributes are what the application has chosen to show, and a profile also names its code.
     const mayRead = this.#rights.payloads || this.#rights.profiles
-    return work.cases({ kind, name }, range, mayRead, symptom, refusedWith)
+    return work.cases({ kind, name, service }, range, mayRead, symptom, refusedWith)
   }
 
   problems(): readonly Problem[] {
     return this.#deps.problems.present()
   }
 
-  problemOf({ kind, name }: WorkSubject): Problem | undefined {
+  problemOf(subject: WorkSubject): Problem | undefined {
     const isAbout = ({ work }: Problem['consequences'][0]) =>
-      work?.kind === kind && work.name === name
+      work !== undefined && callerLabel(work) === callerLabel(subject)
     const present = this.#deps.problems.present()
     return present.find(isAbout) ?? present.find(({ consequences }) => consequences.some(isAbout))
   }

@@ -6,6 +6,7 @@ import type {
   Problem,
   ReleaseCheck,
   ReleaseQuestion,
+  WorkLabels,
   WorkSubject,
 } from '../../../core/wire/index.ts'
 import {
@@ -43,12 +44,13 @@ export async function checkRelease(
   investigator: Investigator,
 ): Promise<ReleaseCheck> {
   const coverages: Coverage[] = []
-  const history = await historyOf(deps, question.release, coverages)
+  const history = await historyOf(deps, question, coverages)
   const [{ answered, asked }] = coverages.sort(
     (a, b) => b.asked - b.answered - (a.asked - a.answered),
   ) as [Coverage]
   const problems = deps.problems.present()
-  const facts = { history, nodes: deps.nodes(), problems, asked, answered }
+  const nodes = deps.nodes().map((node) => apartFrom(question, node))
+  const facts = { history, nodes, problems, asked, answered }
   const { omitted, ...verdict } = await judgeRelease(question, facts)
   for (const { since, summary, work } of verdict.faults) {
     const problem = problems.find((one) => one.summary === summary)
@@ -63,21 +65,34 @@ export async function checkRelease(
   return { ...verdict, investigation: null }
 }
 
+/** Renames the release of another service, if it has the name of the one that is asked about. */
+function apartFrom<T extends Pick<NodeRow, 'release' | 'service'>>(
+  { release, service }: ReleaseQuestion,
+  one: T,
+): T {
+  const isNamesake =
+    service !== undefined && one.release === release && (one.service ?? service) !== service
+  return isNamesake ? { ...one, release: `${release} of ${one.service}` } : one
+}
+
 /** @param coverages Receives how many nodes have answered each question. */
 async function historyOf(
   deps: ReleaseDeps,
-  release: string,
+  question: ReleaseQuestion,
   coverages: Coverage[],
 ): Promise<RolloutHistory | undefined> {
+  const { release, service } = question
+  const relabelled = <T extends { readonly labels: WorkLabels }>(one: T): T =>
+    service === undefined ? one : { ...one, labels: apartFrom(question, one.labels) }
   const work = deps.work.ofEveryNode()
   const searched = { since: deps.now() - SEARCHED_SECONDS, until: deps.now() }
   const [stepped, changed] = await Promise.all([
-    work.stepsByRelease(searched),
+    work.stepsByRelease(searched, service),
     work.changes(searched, false, { withStops: true }),
   ])
   coverages.push(stepped, changed)
   const { knownSince, since, step, steps, until } = stepped
-  const { changes } = changed
+  const changes = changed.changes.map(relabelled)
   const startedAt = latestStart([
     ...changes.filter((change) => isStartOf(release, change)).map(({ at }) => at),
     // The end of a step is no earlier than the start that led to its work.
@@ -93,7 +108,7 @@ async function historyOf(
     const range = { since: at, until: Math.min(until, at + ASKED_SECONDS) }
     const { rows, ...coverage } = await work.intervals(range)
     coverages.push(coverage)
-    parts.push(rows.filter(({ kind }) => kind !== 'storage'))
+    parts.push(rows.filter(({ kind }) => kind !== 'storage').map(relabelled))
   }
   const rows = parts.flat()
   // The time before the first work would look like a pause of all traffic.

@@ -2,7 +2,8 @@
  * Answers questions about the work of the whole fabric. Each node keeps only its own history, so
  * this class asks the others and adds up their answers.
  */
-import type { Clock } from '../../../core/base/index.ts'
+
+import { type Clock, callerLabel, identityOf } from '../../../core/base/index.ts'
 import { groupRows, mergeCells, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import type {
   CaseComparison,
@@ -10,13 +11,12 @@ import type {
   NodeRow,
   Problem,
   Subject,
-  WorkCell,
+  SystemMap,
   WorkRow,
   WorkSplit,
   WorkSubject,
   WorkSummary,
 } from '../../../core/wire/index.ts'
-import { FIRST_BYTE, isOfPool } from '../../../core/wire/index.ts'
 import type {
   FurtherWork,
   TimeRange,
@@ -25,14 +25,24 @@ import type {
 } from '../../../observe/http-api/index.ts'
 import { ASKED_AT_ONCE_MAX, type Asking, askingInBatches } from '../../host/index.ts'
 import type { FabricGaps } from '../gaps/fabric-gaps.ts'
+import { CALL_GRAPH_LABELS, callGraphOf } from '../work/call-graph.ts'
 import { atOwnTime, compareReports, isCaseReport } from '../work/case-reports.ts'
 import { joinGaps } from '../work/gap-list.ts'
+import { lacksDataFrom, withUnseenWork } from '../work/lost-time.ts'
 import { isPrivateChange, type OwnWork, type WorkAnswers } from '../work/own-work.ts'
+import { SYSTEM_MAP_LABELS, systemMapOf } from '../work/system-map.ts'
 import { alignedRange, floorTo, resolutionAt } from '../work/work-history.ts'
 import { knownSeconds, operationsOf, type SteppedWork, timesOf } from '../work/work-lines.ts'
 import { movesBetween } from '../work/work-moves.ts'
 import { numbersOf } from '../work/work-numbers.ts'
-import { inBatches, labelOf, mergeSteps, rowsOf, type WorkQuery } from '../work/work-query.ts'
+import {
+  inBatches,
+  labelOf,
+  mergeSteps,
+  type RowFilter,
+  rowsOf,
+  type WorkQuery,
+} from '../work/work-query.ts'
 import { idsOf } from './fabric-sources.ts'
 
 export interface FabricWorkDeps {
@@ -56,17 +66,6 @@ const BASELINE_SECONDS = 3_600
 const CHANGES_BEFORE_SECONDS = 900
 const EVERY_KIND = { all: true, routes: true }
 const CHANGES_MAX = 1_000
-/** In these operations a program receives work. In all others it starts the work. */
-const RECEIVING: ReadonlySet<string | undefined> = new Set(['handle', 'deliver'])
-/** Requests of these kinds come from the processes of the nodes, unless they have a caller. */
-const OUTGOING_KINDS: ReadonlySet<string> = new Set(['dependency', 'database'])
-const GRAPH_KINDS: ReadonlySet<string> = new Set([
-  'call',
-  'message',
-  'publication',
-  'route',
-  ...OUTGOING_KINDS,
-])
 
 export class FabricWork implements WorkViews {
   readonly #deps: FabricWorkDeps
@@ -86,17 +85,16 @@ export class FabricWork implements WorkViews {
     const { rows, seconds, ...coverage } = await this.#totals({
       ...filter,
       ...this.#aligned(range),
-      labels: by === 'caller' ? ['caller', 'program'] : labels,
+      labels: by === 'caller' ? ['caller', 'program', 'service'] : labels,
     })
     const groups = Map.groupBy(rows, (row) =>
-      JSON.stringify([row.kind, row.name, row.labels.operation, labelOf(row, by)]),
+      JSON.stringify([callerLabel(row), row.labels.operation, labelOf(row, by)]),
     )
     const work = [...groups.values()].map((group): WorkSummary => {
       const row = group[0] as WorkRow
-      const { kind, labels, name } = row
       const numbers = numbersOf(mergeCells(group.map(({ cell }) => cell)), seconds)
       const label = labelOf(row, by) ?? null
-      return { kind, name, operation: labels.operation ?? '', label, ...numbers }
+      return { ...identityOf(row), operation: row.labels.operation ?? '', label, ...numbers }
     })
     return { ...coverage, work: work.sort((a, b) => b.count - a.count) }
   }
@@ -126,13 +124,13 @@ export class FabricWork implements WorkViews {
   }
 
   /** Returns the rows of all kinds that pass a filter, added up by these labels. */
-  rows(filter: WorkFilter, range: TimeRange, labels: WorkQuery['labels']) {
+  rows(filter: RowFilter, range: TimeRange, labels: WorkQuery['labels']) {
     return this.#totals({ ...filter, ...EVERY_KIND, ...this.#aligned(range), labels })
   }
 
   /** Returns one subject step by step. The `name` of each row is its label `reason`. */
-  stepsByReason({ kind, name }: WorkFilter, range: TimeRange) {
-    return this.#steps({ kind, name, ...EVERY_KIND }, range, 'reason')
+  stepsByReason({ kind, name, service }: WorkFilter, range: TimeRange) {
+    return this.#steps({ kind, name, service, ...EVERY_KIND }, range, 'reason')
   }
 
   /** Returns one subject step by step. The `name` of each row is its label `caller`. */
@@ -141,8 +139,8 @@ export class FabricWork implements WorkViews {
   }
 
   /** Returns all work step by step. The `name` of each row is its label `release`. */
-  stepsByRelease(range: TimeRange) {
-    return this.#steps(EVERY_KIND, range, 'release')
+  stepsByRelease(range: TimeRange, service?: string) {
+    return this.#steps({ ...EVERY_KIND, service }, range, 'release')
   }
 
   /**
@@ -157,19 +155,27 @@ export class FabricWork implements WorkViews {
     return { ...coverage, rows }
   }
 
-  async graph(range: TimeRange, further: FurtherWork = {}) {
-    const query = { ...this.#aligned(range), ...further, labels: ['caller', 'program'] as const }
-    const { rows, seconds, ...coverage } = await this.#totals(query)
-    const linked = rows.flatMap((row) => {
-      const ends = endsOf(row)
-      return ends === undefined ? [] : [{ ...ends, cell: requestsIn(row) }]
-    })
-    const groups = Map.groupBy(linked, ({ from, to }) => JSON.stringify([from, to]))
-    const edges = [...groups.values()].map((group) => {
-      const { from, to } = group[0] as (typeof linked)[number]
-      return { from, to, ...numbersOf(mergeCells(group.map(({ cell }) => cell)), seconds) }
-    })
-    return { ...coverage, edges: edges.sort((a, b) => b.count - a.count) }
+  async graph(range: TimeRange, further: FurtherWork = {}, { withMap = false } = {}) {
+    const query = { ...this.#aligned(range), ...further, labels: CALL_GRAPH_LABELS }
+    const [{ rows, seconds, ...coverage }, map] = await Promise.all([
+      this.#totals(query),
+      withMap && this.#map(range),
+    ])
+    return { ...coverage, edges: callGraphOf(rows, seconds), ...(map && { map }) }
+  }
+
+  async #map(range: TimeRange): Promise<SystemMap> {
+    const { details, history, others } = this.#deps
+    const query = { ...EVERY_KIND, ...this.#aligned(range), labels: SYSTEM_MAP_LABELS }
+    const [{ answers, totals }, statements] = await Promise.all([
+      this.#askTotals({ ...query, callerEnds: true, withServed: true }),
+      this.rows({ kind: 'dependency' }, range, ['statement']),
+    ])
+    const ofStores = statements.rows.filter(({ labels }) => labels.statement !== undefined)
+    const own = { name: details.name, service: history.service, release: history.release }
+    const stores = new Set(ofStores.map(({ name }) => name))
+    const served = answers.flatMap(({ answer }) => answer.served ?? [])
+    return systemMapOf({ ...totals, served, stores, instances: [...others(), own] })
   }
 
   async changes({ since, until }: TimeRange, withPrivate: boolean, { withStops = false } = {}) {
@@ -189,13 +195,13 @@ export class FabricWork implements WorkViews {
   }
 
   async cases(
-    { kind, name }: WorkSubject,
+    { kind, name, service }: WorkSubject,
     range: TimeRange,
     mayReadPayloads: boolean,
     symptom?: 'failed' | 'slow',
     refusedWith?: string,
   ): Promise<CaseComparison> {
-    const query = { kind, name, ...range, symptom, refusedWith }
+    const query = { kind, name, service, ...range, symptom, refusedWith }
     const { answers, ...coverage } = await this.#askAll('workCases', query)
     const now = this.#deps.clock.wall()
     const reports = answers.flatMap(({ answer }) =>
@@ -222,6 +228,8 @@ export class FabricWork implements WorkViews {
       this.summaries(further, { since: since - BASELINE_SECONDS, until: since }),
       this.changes({ since: since - CHANGES_BEFORE_SECONDS, until: range.until }, withPrivate),
     ])
+    const isBeforePartial = lacksDataFrom(since - WORK_INTERVAL_SECONDS, before)
+    const moves = movesBetween(before.work, work, until - since, { isBeforePartial })
     return {
       ...coverage,
       ...joinGaps(coverage, before),
@@ -230,7 +238,7 @@ export class FabricWork implements WorkViews {
       ),
       changes,
       // Without an earlier time to compare with, all work would seem to have begun.
-      moves: coverage.known_since < since ? movesBetween(before.work, work, until - since) : [],
+      moves: coverage.known_since < since ? moves : [],
     }
   }
 
@@ -251,21 +259,28 @@ export class FabricWork implements WorkViews {
   }
 
   async #totals(query: WorkQuery) {
+    return (await this.#askTotals(query)).totals
+  }
+
+  async #askTotals(query: WorkQuery) {
     const { since, until } = query
     const { answers, ...coverage } = await this.#askAll('workTotals', query, { since, until })
     const knownSince = Math.min(
       this.#deps.clock.wall(),
       ...answers.map(({ answer }) => answer.knownSince),
     )
-    const rows = answers.flatMap(({ answer }) => answer.rows)
-    return {
+    const seconds = knownSeconds(since, until, knownSince)
+    const nodes = answers.map(({ answer, node }) => ({ ...answer, node }))
+    const rows = withUnseenWork(nodes, { since: until - seconds, until }, coverage)
+    const totals = {
       ...coverage,
       since,
       until,
       known_since: knownSince,
-      seconds: knownSeconds(since, until, knownSince),
+      seconds,
       rows: groupRows(rows, query.labels),
     }
+    return { answers, totals }
   }
 
   /** @param wantedSince Where the reader's range began, if it was cut to the known history. */
@@ -345,23 +360,4 @@ export class FabricWork implements WorkViews {
     const gaps: Gaps = finding === undefined ? {} : await finding
     return { answers, asked: rows.length + Number(asksItself), answered: answers.length, ...gaps }
   }
-}
-
-/** A pooled query also has rows for its wait and its hold. Only a failed wait has no query. */
-function requestsIn({ cell, kind, labels }: WorkRow): WorkCell {
-  if (!isOfPool(kind, labels.operation)) return cell
-  const { errors, failures = 0, losses } = cell
-  return { count: failures, failures, ...(errors && { errors }), ...(losses && { losses }) }
-}
-
-/** Returns the edge of the call graph that a row belongs to, if it belongs to one. */
-function endsOf({ cell, kind, labels, name }: WorkRow): { from: string; to: string } | undefined {
-  const isTurnedAway = kind === 'admission' && cell.losses !== undefined
-  if (!(GRAPH_KINDS.has(kind) || isTurnedAway) || cell.level !== undefined) return undefined
-  if (labels.operation === FIRST_BYTE) return undefined
-  const subject = `${kind}:${name}`
-  if (kind === 'route') return { from: 'program:(HTTP clients)', to: subject }
-  const program = `program:${labels.program ?? (OUTGOING_KINDS.has(kind) ? '(nodes)' : '(unnamed)')}`
-  if (RECEIVING.has(labels.operation)) return { from: subject, to: program }
-  return { from: labels.caller ?? program, to: subject }
 }

@@ -98,6 +98,7 @@ export class NodeRecords {
       fabric,
       vitals: this.#vitals,
       findings: () => this.#problems.own(),
+      onExamined: (observer) => this.#problems.onExamined(observer),
     })
     this.charts.start()
   }
@@ -156,6 +157,7 @@ export class NodeRecords {
         name,
         version,
         release: host.release,
+        service: host.service,
         sharesQueues: host.sharesQueues,
         vitals: this.#vitals(),
         observedAt: clock.wall(),

@@ -2,9 +2,9 @@
  * Follows each surge that a finding reports to its origin. The judge of a subject sees only that
  * subject, so the way upstream is read from the history of the cluster, while the finding lasts.
  */
-import { callingWork, type Env } from '../../../core/base/index.ts'
+import { callingWork, type Env, labelWithin } from '../../../core/base/index.ts'
 import { type Finding, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
-import type { WorkSubject } from '../../../core/wire/index.ts'
+import { hasServices, type WorkSubject } from '../../../core/wire/index.ts'
 import {
   type CountHistory,
   Flows,
@@ -35,7 +35,7 @@ interface Inquiry {
   nextAtMs: number
   /** The arrivals in a second at the latest looks, the oldest first. */
   rates: readonly { readonly at: number; readonly rate: number }[]
-  found?: { readonly origin: SurgeOrigin; readonly at: number }
+  found?: { readonly origin: SurgeOrigin; readonly at: number; readonly hasServices: boolean }
 }
 
 type Periods = Readonly<Record<keyof StepCounts, TimeRange>>
@@ -76,8 +76,8 @@ export class SurgeFindings {
       .map(([, inquiry]) => inquiry)
     if (due.length > 0) void this.#inquiries.look(() => this.#followOldest(due, now))
     return findings.flatMap((finding) => {
-      const origin = inquiries.get(finding)?.found?.origin
-      return origin ? withOrigin(finding, origin, clusterId) : finding
+      const found = inquiries.get(finding)?.found
+      return found ? withOrigin(finding, found.origin, { ...found, clusterId }) : finding
     })
   }
 
@@ -110,7 +110,7 @@ export class SurgeFindings {
       const origin = await followSurge(flows, inquiry.work, { history, isEscalating })
       const isRecent = found !== undefined && at - found.at < CIRCLE_KEPT_SECONDS
       if (isRecent && isCircle(found.origin) && !isCircle(origin)) continue
-      inquiry.found = origin && { origin, at }
+      inquiry.found = origin && { origin, at, hasServices: hasServices(now.rows) }
     }
   }
 }
@@ -119,11 +119,18 @@ export class SurgeFindings {
 class StepHistory implements CountHistory {
   readonly #deps: SurgeFindingsDeps
   readonly #periods: Periods
+  #routes: ReturnType<FabricWork['rows']> | undefined
   readonly #read = new Map<string, ReturnType<FabricWork['stepsByCaller']>>()
 
   constructor(deps: SurgeFindingsDeps, periods: Periods) {
     this.#deps = deps
     this.#periods = periods
+  }
+
+  async isServed(dependency: string): Promise<boolean> {
+    this.#routes ??= this.#deps.work.rows({ kind: 'route' }, this.#periods.now, ['via'])
+    const { name } = callingWork(dependency)
+    return (await this.#routes).rows.some(({ labels }) => labels.via === name)
   }
 
   async countsOf(work: string, caller?: string): Promise<StepCounts> {
@@ -135,10 +142,11 @@ class StepHistory implements CountHistory {
       this.#read.set(key, reading)
       const { since, step, steps } = await reading
       const byStart = new Map(steps)
+      const sender = caller && labelWithin(callingWork(caller).service, caller)
       // An old period has longer steps, of which each counts as its average interval.
       return Array.from({ length: Math.floor((range.until - since) / step) }, (_, index) =>
         (byStart.get(since + index * step) ?? [])
-          .filter(({ labels, name }) => labels.operation === undefined && name === (caller ?? name))
+          .filter(({ labels, name }) => labels.operation === undefined && name === (sender ?? name))
           .reduce((sum, { cell }) => sum + (cell.count * WORK_INTERVAL_SECONDS) / step, 0),
       )
     }

@@ -28,13 +28,14 @@ export class Waterfall {
   /** Each bar is followed by those nested in it. */
   readonly bars: CallSpan[] = []
   readonly #spans: Map<string, PlacedSpan[]>
+  /** The spans of HTTP requests, by the ids of the steps that have sent them. */
+  readonly #served: Map<string | undefined, PlacedSpan[]>
   readonly #nodes: WaterfallNodes
 
   constructor(spans: readonly PlacedSpan[], nodes: WaterfallNodes) {
-    this.#spans = Map.groupBy(
-      spans.toSorted((a, b) => a.at - b.at),
-      ({ id }) => id,
-    )
+    const sorted = spans.toSorted((a, b) => a.at - b.at)
+    this.#spans = Map.groupBy(sorted, ({ id }) => id)
+    this.#served = Map.groupBy(sorted, ({ step_id }) => step_id)
     this.#nodes = nodes
   }
 
@@ -103,7 +104,11 @@ export class Waterfall {
       ...(line !== undefined && { line }),
       ...(statement !== undefined && { statement }),
     })
-    this.addSpans(id, depth + 1)
+    if (summary === undefined) return this.addSpans(id, depth + 1)
+    // A message is handled after its send, but an HTTP request is served while its caller waits.
+    for (const span of this.#served.get(id) ?? [])
+      if (this.#spans.delete(span.id))
+        this.#addSpan(placedWithin({ at: started_at, ms: duration_ms }, span), [], depth + 1)
   }
 
   #add({ node, node_id }: Place, bar: Omit<CallSpan, 'node_id' | 'node_name'>): void {
@@ -114,7 +119,7 @@ export class Waterfall {
 }
 
 /** The clocks of two nodes may differ, but a function runs while its caller waits. */
-function placedWithin(caller: PlacedSpan, runner: PlacedSpan): PlacedSpan {
+function placedWithin(caller: Pick<PlacedSpan, 'at' | 'ms'>, runner: PlacedSpan): PlacedSpan {
   const latest = caller.at + Math.max(0, caller.ms - runner.ms) / 1000
   return { ...runner, at: Math.min(latest, Math.max(caller.at, runner.at)) }
 }

@@ -32,6 +32,7 @@ function createNode(answerOf: (name: unknown) => string) {
       return problem
     },
     find: () => problem,
+    judge: undefined,
     witnessesOf: () => others,
     forgetfulWitnesses: () => [],
   }

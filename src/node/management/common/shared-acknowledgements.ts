@@ -1,7 +1,8 @@
 /**
  * Shares acknowledgements of problems, so that the dashboards of all nodes show them. The nodes
  * that see the problem are notified. They silence their alerts about it and report the
- * acknowledgement together with the problem. Withdrawals are shared in the same way.
+ * acknowledgement together with the problem. Withdrawals are shared in the same way. A node that
+ * has its problems from a judge notifies that, and the judge passes the notification on.
  *
  * The notification carries only the problem id. The receiver asks the originating node who
  * acknowledged it, so a call from elsewhere cannot forge an acknowledgement.
@@ -23,6 +24,7 @@ type About = {
    * cache.
    */
   readonly at: number
+  readonly pass_on?: boolean
 }
 
 /**
@@ -49,7 +51,7 @@ export interface SharedAcknowledgementDeps {
   readonly name: string
   readonly problems: Pick<
     NodeProblems,
-    'acknowledge' | 'find' | 'forgetfulWitnesses' | 'withdraw' | 'witnessesOf'
+    'acknowledge' | 'find' | 'forgetfulWitnesses' | 'judge' | 'withdraw' | 'witnessesOf'
   >
   readonly asking: Asking<AcknowledgementAnswers>
 }
@@ -68,24 +70,30 @@ export function createSharedAcknowledgements(deps: SharedAcknowledgementDeps) {
   ): Problem | undefined {
     if (problem === undefined) return undefined
     const about = { from: nodeId, id: problem.id, at: clock.wall() }
+    if (problems.judge !== undefined)
+      void asking.ask(problems.judge, question, { ...about, pass_on: true })
     for (const witness of problems.witnessesOf(problem.id))
       void asking.ask(witness, question, about)
     return problem
   }
 
   const answers: AcknowledgementAnswers = {
-    async hearAcknowledged({ from, ...about }) {
+    async hearAcknowledged({ from, pass_on, ...about }) {
       const { id } = about
       const given: unknown = await asking.ask(from, 'acknowledgement', about)
       const by = memberAt(given, 'by')
-      if (typeof by === 'string') problems.acknowledge(id, by, termsIn(given, clock.wall()))
+      if (typeof by !== 'string') return
+      const problem = problems.acknowledge(id, by, termsIn(given, clock.wall()))
+      if (pass_on && problems.judge === undefined) tellWitnesses(problem, 'hearAcknowledged')
     },
     acknowledgement({ id }) {
       const known = problems.find(id)?.acknowledged
       return known ? { ...known, observed_at: clock.wall() } : undefined
     },
-    async hearWithdrawn({ from, ...about }) {
-      if ((await asking.ask(from, 'isUnacknowledged', about)) === true) problems.withdraw(about.id)
+    async hearWithdrawn({ from, pass_on, ...about }) {
+      if ((await asking.ask(from, 'isUnacknowledged', about)) !== true) return
+      const problem = problems.withdraw(about.id)
+      if (pass_on && problems.judge === undefined) tellWitnesses(problem, 'hearWithdrawn')
     },
     isUnacknowledged: ({ id }) => problems.find(id)?.acknowledged === null,
   }

@@ -7,7 +7,7 @@ import {
   type TraceExamples,
 } from '../../../core/telemetry/index.ts'
 import type { KeptSpan, WorkSubject } from '../../../core/wire/index.ts'
-import { slowPartOf } from '../../../observe/diagnosis/index.ts'
+import { failingPartOf, slowPartOf } from '../../../observe/diagnosis/index.ts'
 
 export interface BadWork extends WorkSubject {
   readonly symptom?: string | undefined
@@ -41,7 +41,9 @@ export function chooseTraces(
     const requests = requestsOf(span, work)
     if (symptom !== 'slow') return requests.some(({ error }) => error !== '')
     const waitedMs = requests.reduce((sum, step) => sum + stepMs(step, span), 0)
-    return isSlower(span) && 2 * waitedMs >= span.ms
+    // Another fault may have most of the time, so more than the usual whole is enough too.
+    const enoughMs = Math.min(span.ms / 2, usual.of(span.subject) ?? span.ms)
+    return isSlower(span) && waitedMs >= enoughMs
   }
   const own = spans.filter((span) => isOf(span, work)).sort((a, b) => b.at - a.at)
   const candidates = own.filter((span) => span.at + span.ms / 1000 >= since && isBad(span))
@@ -59,7 +61,13 @@ export function chooseTraces(
       !(isWait ? isSlower(span) : isSlow(span.ms, usual.of(span.subject))) &&
       (bad === undefined || kind !== 'dependency' || span.name === bad.name),
   )
-  if (kind !== 'dependency' || symptom !== 'slow') return { bad, good }
+  if (kind !== 'dependency') return { bad, good }
+  if (symptom !== 'slow')
+    return {
+      bad,
+      good,
+      slowPart: failingPartOf(candidates.flatMap((one) => requestsOf(one, work))),
+    }
   const timed = (span: KeptSpan) =>
     requestsOf(span, work)
       // A wait for the pool is no request to the server, unless it has opened a connection.

@@ -13,6 +13,7 @@ import type { EvidenceKeeper } from './evidence-keeper.ts'
 export interface ProblemTracesDeps {
   readonly clock: Clock
   readonly examples: Pick<TraceExamples, 'all' | 'pinned' | 'usual'>
+  readonly service?: string | undefined
   readonly keeper: Pick<EvidenceKeeper, 'keepProblemTrace'>
 }
 
@@ -37,8 +38,8 @@ export class ProblemTraces {
 
   /** Chooses among this node's traces, and holds them for a while, until a problem names them. */
   offer(work: BadWork, known: Finding['traces'] = {}): Finding['traces'] {
-    const { examples } = this.#deps
-    const all = examples.all()
+    const { examples, service } = this.#deps
+    const all = (work.service ?? service) === service ? examples.all() : []
     const { bad, good, slowPart } = chooseTraces(work, all, examples.usual)
     const found = {
       ...(bad && !known.bad && { bad: this.#hold(bad, all) }),

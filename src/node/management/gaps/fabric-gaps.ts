@@ -101,6 +101,7 @@ export class FabricGaps {
         lifetime: one,
         gap: {
           ...{ node: one.name, node_id: one.nodeId, cluster_id: one.clusterId },
+          ...(one.service && { service: one.service }),
           reason: reasonOf(one),
           since: Math.floor(Math.max(one.since, scope.since)),
           until: Math.ceil(Math.min(until, scope.until)),

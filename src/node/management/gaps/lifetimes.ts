@@ -14,6 +14,7 @@ export interface Lifetime {
   readonly nodeId: string
   readonly name: string
   readonly clusterId: string
+  readonly service?: string | undefined
   readonly since: number
   readonly historyIn: 'memory' | 'disk' | 'database'
   /** A crash is noticed late, so it lies between this time and the `end`. */
@@ -139,7 +140,7 @@ export class Lifetimes {
     this.#end(nodeId, 'failed', since)
     const ownPlace = report.storesHistory ? 'disk' : 'memory'
     const lifetime: Lifetime = {
-      ...{ instanceId, nodeId, name, clusterId, since },
+      ...{ instanceId, nodeId, name, clusterId, service: report.service, since },
       historyIn: report.sharesQueues ? 'database' : ownPlace,
       seenAt: since,
       hasRunCalls: false,

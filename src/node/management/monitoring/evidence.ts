@@ -32,6 +32,7 @@ export function createEvidence(
   const endOf = (instanceId: string) => lifetimes.endOf(instanceId)
   const stored = new StoredEvidence({ running, keeper, startedAt: node.startedAt, endOf })
   const problemTraces = new ProblemTraces({
+    service: running.host.service,
     clock: env.clock,
     examples: host.work.examples,
     keeper,

@@ -25,16 +25,19 @@ import type { Silences } from '../../../observe/silences/index.ts'
 import { silencesSystem } from '../../../observe/silences/system.ts'
 import type { SelfExamination } from '../../diagnosis/index.ts'
 import {
+  type ClaimAnswers,
+  type DigestAnswers,
   GroupedAlerts,
   keepAcknowledgements,
   keepIncidents,
   NodeDegradations,
   NodeProblems,
   NodeTelemetry,
+  PageClaims,
   QuietAlerts,
 } from '../../diagnosis/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
-import { standardOutput } from '../../host/index.ts'
+import { createAsking, standardOutput } from '../../host/index.ts'
 import type { SelfAnswers } from '../answers/own-answers.ts'
 import { SurgeFindings } from '../answers/surge-findings.ts'
 import { LogSwitches } from '../common/log-switches.ts'
@@ -92,6 +95,7 @@ export class NodeMonitoring {
   readonly #workers: WatchedWorkers
   readonly #log: LogSwitches
   readonly #silences: Silences
+  readonly #claims: PageClaims
   readonly #quietAlerts: QuietAlerts
   readonly #groupedAlerts: GroupedAlerts | undefined
   #stops: readonly Cancel[] = []
@@ -109,15 +113,28 @@ export class NodeMonitoring {
     this.#streaks = meters.streaks
     this.degradations = new NodeDegradations(running)
     this.#silences = systems.of(silencesSystem).api as Silences
+    const place = { nodeId, clusterId: settings.clusterId }
+    const { callNode } = remote
+    const asking = createAsking<ClaimAnswers & DigestAnswers>({
+      ...env,
+      ...place,
+      catalog: fabric.catalog,
+      callNode,
+    })
+    const arbiter = () => this.degradations.arbiter()
+    this.#claims = new PageClaims({ clock: env.clock, nodeId, asking, arbiter })
     this.problems = new NodeProblems(
       {
         env,
         fabric,
-        callNode: remote.callNode,
+        callNode,
         thresholds: telemetry.thresholds,
         examine: () => this.#findings(examine),
         erasures: host.work.erasures,
+        asking,
+        judge: () => (this.#workers.hasFindings ? undefined : this.degradations.judgeToFollow()),
         cases: () => this.#deliveries,
+        collectsCases: () => this.compared.wanted().length > 0,
         statuses: () => this.#management.views.nodes().map(({ status }) => status),
         silences: {
           of: (problem) => this.#silenceOf(problem),
@@ -125,7 +142,7 @@ export class NodeMonitoring {
         },
         audit: systems.of(auditSystem).api as Audit,
       },
-      { nodeId, clusterId: settings.clusterId },
+      place,
     )
     this.#groupedAlerts = this.#groupAlerts()
     this.#quietAlerts = new QuietAlerts({
@@ -136,6 +153,7 @@ export class NodeMonitoring {
         this.#silences
           .running()
           .some((one) => mayCover(one, alert, { nodeId, clusterId: settings.clusterId })),
+      problems: this.problems,
       isAnySilenced: () => this.#silences.running().length > 0,
       isSilenced: (alert) => this.#isLeftToOthers(alert) || this.#isSilenced(alert),
     })
@@ -143,7 +161,6 @@ export class NodeMonitoring {
     telemetry.monitor.attachVerdict(() => problems.verdict)
     this.#log = new LogSwitches(log, env)
     const given = { node, running, meters, telemetry, problems, log: this.#log }
-    const place = { nodeId, clusterId: settings.clusterId }
     const queues = () => systems.of(queueSystem).api
     const replicas = () => systems.of(replicasSystem).api?.ended
     const { channels = [], enabled = false, problems: sent } = settings.alerting ?? {}
@@ -176,7 +193,12 @@ export class NodeMonitoring {
   /** The handlers for the queries that other nodes can send to this node. */
   get answers(): SelfAnswers {
     const parts = { ...this.#work.answers, ...this.degradations.answers, ...this.eraser.answers }
-    return { ...this.#management.answers, ...parts }
+    return {
+      ...this.#management.answers,
+      ...parts,
+      ...this.problems.answers,
+      ...this.#claims.answers,
+    }
   }
 
   async start(crash?: ProcessCrash, restore: Restore = (part) => part()): Promise<void> {
@@ -265,6 +287,7 @@ export class NodeMonitoring {
           clock: env.clock,
           alerts,
           notifier,
+          claims: this.#claims,
           problems: this.problems,
           isSilenced: (alert) => this.#isSilenced(alert),
         })
@@ -276,11 +299,12 @@ export class NodeMonitoring {
   }
 
   /** Whether the alert stands for a problem that `alerting.problems` keeps from the channels. */
-  #isLeftToOthers({ alert_id: alertId }: AlertHistoryRecord): boolean {
-    const id = problemOfAlert(alertId)
+  #isLeftToOthers(alert: AlertHistoryRecord): boolean {
+    const id = problemOfAlert(alert.alert_id)
     const { problems = 'own' } = this.#running.host.settings.alerting ?? {}
     if (id === undefined || problems === 'all') return false
-    return problems === 'none' || !this.problems.isSeenHere(id)
+    if (problems === 'none') return true
+    return !this.problems.isSeenHere(id) && !this.#groupedAlerts?.hasSentProblemOf(alert)
   }
 
   /**

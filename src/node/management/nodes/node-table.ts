@@ -39,7 +39,7 @@ const KEPT_SECONDS = 3_600
 const UNKNOWN = Object.fromEntries(VITALS.map((name) => [name, null])) as unknown as Vitals
 
 type Reported = Vitals &
-  Pick<NodeRow, 'name' | 'observed_at' | 'release' | 'shares_queues' | 'version'>
+  Pick<NodeRow, 'name' | 'observed_at' | 'release' | 'service' | 'shares_queues' | 'version'>
 
 /** The most severe known problem of a node. */
 interface Trouble {
@@ -223,6 +223,7 @@ function isSameReport(a: NodeReport = NOTHING, b: NodeReport = NOTHING): boolean
     a.name === b.name &&
     a.version === b.version &&
     a.release === b.release &&
+    a.service === b.service &&
     a.isDrained === b.isDrained
   )
 }
@@ -239,7 +240,7 @@ function reported(
   before: NodeRow | undefined,
   isGone: boolean,
 ): Reported {
-  const { name, observedAt, release, sharesQueues, version, vitals } = report ?? {}
+  const { name, observedAt, release, service, sharesQueues, version, vitals } = report ?? {}
   // Keep the last values while the node is down, but not for a new process that reports none.
   const last = isGone ? before : undefined
   const { memory_bytes, messages_waiting, started_at } = vitals ?? last ?? UNKNOWN
@@ -247,6 +248,7 @@ function reported(
     name: name === undefined ? (before?.name ?? nodeName(undefined, id)) : nodeName(name, id),
     version: version ?? before?.version ?? null,
     release: release ?? last?.release ?? null,
+    service: service ?? before?.service ?? null,
     shares_queues: sharesQueues ?? before?.shares_queues ?? false,
     observed_at: observedAt === undefined ? (last?.observed_at ?? null) : Math.round(observedAt),
     // A node that is down handles no calls.

@@ -109,7 +109,7 @@ async function profiling({ everyUs = 1_000, kind }: Sampling) {
     if (kind === 'heap') return { session, endAllocations }
     // The profiler cannot see a hot loop that V8 compiled earlier by on-stack replacement. This
     // call collects garbage at once, which drops such code, so V8 compiles it again in view.
-    await endAllocations()
+    await endAllocations({ mayHaveGarbage: true })
     await session.post('Profiler.enable')
     await session.post('Profiler.setSamplingInterval', { interval: everyUs })
     await session.post('Profiler.start')

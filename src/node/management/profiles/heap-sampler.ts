@@ -13,18 +13,24 @@ type Allocations = HeapProfiler.SamplingHeapProfile & {
 const SAMPLE_EVERY_BYTES = 65_536
 
 /**
- * Begins to sample allocations.
- * @returns A function that ends the sample. V8 collects garbage first, so its result has only the
- *   allocations that are still in use.
+ * Begins to sample allocations. V8 collects garbage each time that the sample is read.
+ * @returns A function that ends the sample, and returns the allocations that are still in use.
  */
-export async function sampleAllocations(session: Session): Promise<() => Promise<Allocations>> {
+export async function sampleAllocations(
+  session: Session,
+): Promise<(options?: { readonly mayHaveGarbage: boolean }) => Promise<Allocations>> {
   const read = async (): Promise<Allocations> =>
     (await session.post('HeapProfiler.getSamplingProfile')).profile
   // The question fails unless the sampler is running.
   const before = await read().catch(() => undefined)
-  if (before !== undefined) return async () => allocatedSince(before, await read())
-  await session.post('HeapProfiler.startSampling', { samplingInterval: SAMPLE_EVERY_BYTES })
-  return async () => (await session.post('HeapProfiler.stopSampling')).profile
+  if (before === undefined)
+    await session.post('HeapProfiler.startSampling', { samplingInterval: SAMPLE_EVERY_BYTES })
+  return async (options) => {
+    // This may only finish a collection under way, which spares all that was allocated meanwhile.
+    if (!options?.mayHaveGarbage) await read()
+    if (before !== undefined) return allocatedSince(before, await read())
+    return (await session.post('HeapProfiler.stopSampling')).profile
+  }
 }
 
 function allocatedSince(before: Allocations, now: Allocations): Allocations {

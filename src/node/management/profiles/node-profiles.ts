@@ -171,9 +171,9 @@ export class NodeProfiles implements ProfileViews {
 
   #loads(): Sample['loads'] {
     const loads: Record<string, number> = {}
-    for (const { cell, kind, name } of this.#records.history.latest?.rows ?? []) {
+    for (const { cell, kind, labels, name } of this.#records.history.latest?.rows ?? []) {
       const load = ((cell.own ?? cell.total)?.sum_ms ?? 0) / 1000 / WORK_INTERVAL_SECONDS
-      const work = callerLabel({ kind, name })
+      const work = callerLabel({ kind, name, labels })
       if (load > 0) loads[work] = load + (loads[work] ?? 0)
     }
     return loads

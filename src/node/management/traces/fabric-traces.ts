@@ -15,7 +15,7 @@ import type {
   TraceFilter,
   TraceList,
 } from '../../../core/wire/index.ts'
-import { droppedLines } from '../../../core/wire/index.ts'
+import { droppedLines, hasServices } from '../../../core/wire/index.ts'
 import {
   type LogsCaller,
   RequestRefusal,
@@ -123,7 +123,7 @@ export class FabricTraces implements TraceViews {
       .sort((a, b) => b.at - a.at)
     const { since = 0, until = this.#clock.wall() } = filter
     return {
-      traces: all.slice(0, limit),
+      traces: this.#withServices(all.slice(0, limit)),
       omitted: answers.reduce((sum, one) => sum + one.omitted, all.slice(limit).length),
       ...(await this.#lacks(
         survey,
@@ -153,7 +153,9 @@ export class FabricTraces implements TraceViews {
     const missing = [...survey.missing(0), ...silent, ...this.#unknownNodes(filter, [])]
     const endOf = ({ at, duration_ms }: TracedWork): number => at + duration_ms / 1000
     return {
-      traces: answers.flatMap(([, { rows }]) => rows).sort((a, b) => endOf(a) - endOf(b)),
+      traces: this.#withServices(answers.flatMap(([, { rows }]) => rows)).sort(
+        (a, b) => endOf(a) - endOf(b),
+      ),
       cursors: Object.fromEntries([
         ...silent.flatMap(({ node_id }) => (after[node_id] ? [[node_id, after[node_id]]] : [])),
         ...answers.map(([{ node_id }, { cursor }]) => [node_id, cursor]),
@@ -184,7 +186,7 @@ export class FabricTraces implements TraceViews {
     })
     // What a cycle of links has left out comes last.
     for (const span of [...roots, ...spans]) waterfall.addSpans(span.id, 0)
-    const work = tracedWorkOf(mainSpan(roots[0], spans))
+    const [work] = this.#withServices([tracedWorkOf(mainSpan(roots[0], spans))]) as [TracedWork]
     const since = roots[0].at
     const until = Math.max(...spans.map(({ at, ms }) => at + ms / 1000))
     const [log, good] = await Promise.all([
@@ -198,7 +200,7 @@ export class FabricTraces implements TraceViews {
       spans: waterfall.bars,
       lines: log.lines,
       ...(good && { good }),
-      ...(others.length > 0 && { others: others.map(tracedWorkOf) }),
+      ...(others.length > 0 && { others: this.#withServices(others.map(tracedWorkOf)) }),
       ...(await this.#lacks(survey, missing, { since, until })),
     }
   }
@@ -285,6 +287,15 @@ export class FabricTraces implements TraceViews {
       .map((node) => ({ node_id: '', node, what: 'traces', reason: 'unknown' }))
   }
 
+  #withServices(work: readonly TracedWork[]): TracedWork[] {
+    const { table } = this.#deps
+    if (!hasServices(table.rows())) return [...work]
+    return work.map((one) => {
+      const service = table.row(one.node_id)?.service
+      return service ? { ...one, service } : one
+    })
+  }
+
   #survey(filter: TraceFilter, caller: LogsCaller): TraceSurvey {
     if (filter.attributes.length > 0 && !this.#deps.logs.rights.showsDetails(caller))
       throw new RequestRefusal(403, "a filter by attribute needs an operator's token")
@@ -358,7 +369,9 @@ export class FabricTraces implements TraceViews {
   ): Promise<TracedWork | undefined> {
     if (bad.outcome === 'ok') return undefined
     const until = bad.at + CLOCK_SKEW_SECONDS
-    const filter: TraceFilter = { ...ALL, names: [bad.name], outcomes: ['ok'] }
+    const instances = this.#deps.table.rows().filter(({ service }) => service === bad.service)
+    const nodes = bad.service === undefined ? [] : instances.map(({ node_id }) => node_id)
+    const filter: TraceFilter = { ...ALL, names: [bad.name], nodes, outcomes: ['ok'] }
     const near = await this.list({ ...filter, until }, GOOD_CANDIDATES, caller)
     const { traces } = near.traces.length > 0 ? near : await this.list(filter, 1, caller)
     const nearestFirst = traces

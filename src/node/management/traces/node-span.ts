@@ -17,6 +17,8 @@ export interface SpanPlace {
 
 export interface NodeSpan extends KeptSpan, SpanPlace {}
 
+const REQUEST = 'HTTP request'
+
 export function tracedWorkOf(span: NodeSpan): TracedWork {
   const { at, cluster_id, error, id, ms, node, node_id, release = null, usual_ms } = span
   return {
@@ -33,7 +35,11 @@ export function tracedWorkOf(span: NodeSpan): TracedWork {
 
 /** A link names the work that a span has started, such as `send to queue mails` with its id. */
 export function linksBelow({ forwarded, name, steps }: KeptSpan): string[] {
-  const started = [...steps, ...(forwarded ? [{ id: forwarded.id, name }] : [])]
+  const started = [
+    // A caller knows only the host of its HTTP request, and the callee only the route.
+    ...steps.map((step) => (step.summary === undefined ? step : { id: step.id, name: REQUEST })),
+    ...(forwarded ? [{ id: forwarded.id, name }] : []),
+  ]
   return started.filter(({ id }) => id !== '').map((one) => `${one.name}\n${one.id}`)
 }
 
@@ -42,12 +48,14 @@ export function linksBelow({ forwarded, name, steps }: KeptSpan): string[] {
  * a parent with another trace id.
  */
 export function linkAbove(span: KeptSpan): string | undefined {
-  const { has_sender_trace, id, subject } = span
+  const { has_sender_trace, id, step_id, subject } = span
   if (subject.kind === 'message') return has_sender_trace ? undefined : linkOf(span)
+  if (subject.kind === 'route') return step_id === undefined ? undefined : linkOf(span)
   return subject.kind === 'call' && id.length >= UNIQUE_ID_CHARACTERS_MIN ? linkOf(span) : undefined
 }
 
-export function linkOf({ id, subject: { kind, name } }: KeptSpan): string {
+export function linkOf({ id, step_id = id, subject: { kind, name } }: KeptSpan): string {
+  if (kind === 'route') return `${REQUEST}\n${step_id}`
   return `${kind === 'message' ? 'send to queue ' : ''}${name}\n${id}`
 }
 

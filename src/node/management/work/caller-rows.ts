@@ -1,5 +1,5 @@
 /** Lists the programs that called a function, from the history of measurements. */
-import type { CallerRow } from '../../../core/wire/index.ts'
+import { type CallerRow, isCallerEnd } from '../../../core/wire/index.ts'
 import { unpackRows } from './packed-rows.ts'
 import type { Period } from './work-history.ts'
 
@@ -13,6 +13,7 @@ export function callersIn(periods: readonly Period[], fun: string): Omit<CallerR
       // An abandoned call has run, so it is already counted.
       const refused = cell.losses?.refused ?? 0
       if (name !== fun || cell.count + refused === 0) continue
+      if (isCallerEnd('call', labels.operation)) continue
       const caller = labels.program ?? labels.entry ?? '(unnamed)'
       const { calls = 0, failed = 0, last_at = 0 } = callers.get(caller) ?? {}
       callers.set(caller, {

@@ -9,11 +9,12 @@ import { AnnouncedReports, type Asking, createAsking } from '../../host/index.ts
 import type { MonitoredNode } from '../common/monitored-node.ts'
 import { ChangeSources } from './change-sources.ts'
 import { type ChosenSettings, settingDifferences } from './chosen-settings.ts'
+import { EdgeAnnouncements, type EdgeAnswers } from './edge-announcements.ts'
 import { nodeResources } from './node-resources.ts'
 import { recordResources } from './resource-rows.ts'
 
 /** The questions that nodes ask each other here. */
-type WorkAnswers = {
+type WorkAnswers = EdgeAnswers & {
   /** Returns undefined to a node of another cluster, because settings name people and machines. */
   chosenSettings(question: null, askingCluster?: string): ChosenSettings | undefined
   /** Keeps the spans of calls that are part of another node's example. */
@@ -32,6 +33,7 @@ export class NodeWork {
   readonly #probe: ProcessProbe
   readonly #changes: ChangeSources
   readonly #reports: AnnouncedReports
+  readonly #edges: EdgeAnnouncements
   readonly #asking: Asking<WorkAnswers>
   #stopResources: Cancel | undefined
   #stopRows: Cancel | undefined
@@ -53,7 +55,9 @@ export class NodeWork {
     this.#reports = new AnnouncedReports(catalog)
     this.#changes = new ChangeSources(host, node.settings, (id) => this.#nameOf(id))
     this.#asking = createAsking({ ...host.env, clusterId, catalog, callNode: remote.callNode })
+    this.#edges = new EdgeAnnouncements(running, host.meters?.dependencies.edges)
     this.answers = {
+      ...this.#edges.answers,
       keepSpans(ids) {
         host.work.examples.keep(ids)
         return null
@@ -78,8 +82,13 @@ export class NodeWork {
     const keepElsewhere = (nodeId: string, ids: readonly string[]): void =>
       void this.#asking.ask(nodeId, 'keepSpans', ids)
     host.work.examples.keepElsewhere = keepElsewhere
+    if (host.meters !== undefined) host.meters.routes.callers.issuers = this.#edges
     // A call fails after its node has left, so that node must still be known.
     host.callMeters?.relyOn((nodeId) => this.#reports.lastOf(nodeId)?.measuresWork === true)
+    host.work.nameOf = (nodeId) =>
+      nodeId === this.#running.nodeId
+        ? this.#nameOf(nodeId)
+        : nodeName(this.#reports.lastOf(nodeId)?.name, nodeId)
     await this.#changes.start(keys)
     this.#startedAt = host.env.clock.wall()
     this.#compareLater(COMPARE_AFTER_MS)
@@ -90,6 +99,8 @@ export class NodeWork {
     this.#stopResources?.()
     this.#stopResources = undefined
     this.#running.host.work.examples.keepElsewhere = undefined
+    const { meters } = this.#running.host
+    if (meters !== undefined) meters.routes.callers.issuers = undefined
     this.#cancelComparison?.()
     this.#changes.stop()
   }
@@ -109,12 +120,16 @@ export class NodeWork {
   }
 
   /**
-   * Reports the settings in which a few linked nodes agree with each other but not with this one.
+   * Reports the settings in which a few linked nodes of the same service agree with each other, but
+   * not with this one.
    * @returns False if no node answered.
    */
   async #compareSettings(): Promise<boolean> {
     const { host, nodeId, remote } = this.#running
-    const asked = remote.hops.siblings().slice(0, COMPARED_NODES_MAX)
+    const asked = remote.hops
+      .siblings()
+      .filter((id) => this.#reports.of(id)?.service === host.service)
+      .slice(0, COMPARED_NODES_MAX)
     const [first, ...rest] = await this.#asking.askAll(asked, 'chosenSettings', null)
     if (first === undefined) return false
     const others = rest.length === 0 ? `${this.#nameOf(first.nodeId)} has` : 'other nodes have'

@@ -70,7 +70,9 @@ export class OwnWork {
   readonly answers = {
     workTotals: async (query: WorkQuery) => ({
       knownSince: this.#knownSince(),
+      service: this.service,
       rows: await totalsOf(this.#cover(query.since, query.until), query),
+      ...(query.withServed === true && { served: this.#table.served() }),
     }),
     workSteps: async (query: SeriesQuery) => ({
       knownSince: this.#knownSince(),
@@ -88,6 +90,8 @@ export class OwnWork {
         .filter(({ at }) => at > this.#env.clock.wall() - CHANGES_KEPT_SECONDS)
         .filter((change) => askingCluster === this.#clusterId || !isPrivateChange(change)),
     workCases: async (query: CaseQuery, askingCluster?: string): Promise<CaseReport> => {
+      const { service = this.service } = query
+      if (service !== this.service) return { sentAt: this.#env.clock.wall(), samples: [] }
       const until = query.since - WORK_INTERVAL_SECONDS
       const durations = query.symptom !== 'failed' && {
         before: await this.#durationsOf({ ...query, since: until - BASELINE_SECONDS, until }),
@@ -109,6 +113,14 @@ export class OwnWork {
     this.#table = table
     this.#clusterId = clusterId
     this.#startedAt = env.clock.wall()
+  }
+
+  get service(): string | undefined {
+    return this.#table.service
+  }
+
+  get release(): string | undefined {
+    return this.#start?.labels.release
   }
 
   /** The interval that ended last. */

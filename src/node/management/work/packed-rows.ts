@@ -10,7 +10,7 @@ import type {
   WorkLabels,
   WorkRow,
 } from '../../../core/wire/index.ts'
-import { topRows } from './top-rows.ts'
+import { isOfCaller, topRows } from './top-rows.ts'
 
 /** A simulated node may not use zlib, so it keeps plain text, which has room for fewer rows. */
 export type Encoding = 'deflate' | 'plain'
@@ -18,8 +18,13 @@ export type Encoding = 'deflate' | 'plain'
 /** Bounds the time that reading a period takes, however well its rows compress. */
 const ROWS_MAX = 600
 const UNPACKED_BYTES_MAX = 4_000_000
+/**
+ * The caller's end of a call repeats the callee's row. A reader that does not know this mark skips
+ * the line, and so does not count the call twice.
+ */
+const CALLER_END_MARK = '^'
 /** A stored line may begin with one of these characters, which says nothing about its row. */
-const MARKS: ReadonlySet<string> = new Set([' ', '~', '|'])
+const MARKS: ReadonlySet<string> = new Set([' ', '~', '|', CALLER_END_MARK])
 
 /** Folds the lesser rows into "other" rows until the text is at most `charactersMax` long. */
 export function packRows(
@@ -28,9 +33,7 @@ export function packRows(
   encoding: Encoding = 'deflate',
 ): string {
   for (let max = Math.min(rows.length, ROWS_MAX); ;) {
-    const lines = topRows(rows, max).map((row) =>
-      JSON.stringify([row.kind, row.name, row.labels, rounded(row.cell)]),
-    )
+    const lines = topRows(rows, max).map(lineOf)
     const text = lines.sort().join('\n')
     const packed = encoding === 'plain' ? text : deflateRawSync(text).toString('base64')
     if (packed.length <= charactersMax || max === 0) return packed
@@ -62,6 +65,11 @@ export function unpackRows(packed: string, kind?: WorkKind, name?: string): Work
 }
 
 type Line = [WorkKind, string, WorkLabels, WorkCell]
+
+function lineOf(row: WorkRow): string {
+  const line = JSON.stringify([row.kind, row.name, row.labels, rounded(row.cell)])
+  return isOfCaller(row) ? CALLER_END_MARK + line : line
+}
 
 function unmarked(line: string): string {
   return MARKS.has(line.charAt(0)) ? line.slice(1) : line

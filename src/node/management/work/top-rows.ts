@@ -1,6 +1,7 @@
 /** Reduces rows of the table of measurements to a given number, without changing their sums. */
 import { groupRows, OPEN_LABELS, ROW_LABELS } from '../../../core/telemetry/index.ts'
 import {
+  isCallerEnd,
   OTHER_WORK,
   STATEMENT,
   type WorkCell,
@@ -10,6 +11,10 @@ import {
 
 export function isOfStatement({ labels }: WorkRow): boolean {
   return labels.operation === STATEMENT
+}
+
+export function isOfCaller({ kind, labels }: WorkRow): boolean {
+  return isCallerEnd(kind, labels.operation)
 }
 
 export function lostOf({ losses = {} }: WorkCell): number {
@@ -47,15 +52,31 @@ export function topKeys<K>(groups: ReadonlyMap<K, readonly WorkRow[]>, max: numb
 
 /**
  * Returns at most `max` rows, plus one "other" row for each kind, operation and node. It first
- * folds the lesser statements and storage operations. If that is not enough, the lesser rows lose
- * the labels that applications choose, then their node if there are several, and last their names.
+ * folds the lesser statements, callers' ends and storage operations. If that is not enough, the
+ * lesser rows lose the labels that applications choose, then their node if there are several, and
+ * last their names.
  */
 export function topRows(rows: readonly WorkRow[], max: number): readonly WorkRow[] {
   if (rows.length <= max) return rows
-  const work = rows.filter((row) => !isOfStatement(row))
-  const room = Math.max(Math.floor(max / 8), max - work.length)
-  const statements = topStatements(rows.filter(isOfStatement), room)
-  return [...topWork(work, max - statements.length), ...statements]
+  const work = rows.filter((row) => !isOfStatement(row) && !isOfCaller(row))
+  const roomBeside = (taken: number) => Math.max(Math.floor(max / 8), max - taken)
+  const statements = topStatements(rows.filter(isOfStatement), roomBeside(work.length))
+  const ends = topEdges(rows.filter(isOfCaller), roomBeside(work.length + statements.length))
+  return [...topWork(work, max - statements.length - ends.length), ...statements, ...ends]
+}
+
+/** An edge that has no room is left out. Its callee's end then stands in for it. */
+function topEdges(rows: readonly WorkRow[], max: number): readonly WorkRow[] {
+  if (rows.length <= max) return rows
+  const merged = foldBeyond(rows, Math.floor(max / 4), (row) => without(['callee'], row))
+  if (merged.length <= max) return merged
+  const edges = Map.groupBy(merged, ({ labels, name }) => JSON.stringify([name, labels.caller]))
+  const kept: WorkRow[] = []
+  for (const key of topKeys(edges, Math.min(max, edges.size - 1))) {
+    const edge = edges.get(key) ?? []
+    if (kept.length + edge.length <= max) kept.push(...edge)
+  }
+  return kept
 }
 
 /** The statements of a server must add up to its requests, so it keeps all of them or none. */
@@ -80,8 +101,9 @@ function topWork(rows: readonly WorkRow[], max: number): readonly WorkRow[] {
   return foldBeyond(kept, max, withoutName)
 }
 
-function withoutName({ cell, kind, labels: { node, operation } }: WorkRow): WorkRow {
+function withoutName({ cell, kind, labels: { node, operation, service } }: WorkRow): WorkRow {
   const labels = {
+    ...(service !== undefined && { service }),
     ...(node !== undefined && { node }),
     ...(operation !== undefined && { operation }),
   }

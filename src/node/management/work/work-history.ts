@@ -52,8 +52,8 @@ export class WorkHistory {
   }
 
   add(interval: Omit<WorkInterval, 'resources'>): void {
-    const { seconds, start, statements = [] } = interval
-    const rows = [...interval.rows, ...statements]
+    const { callerEnds = [], seconds, start, statements = [] } = interval
+    const rows = [...interval.rows, ...statements, ...callerEnds]
     if (rows.length > 0) {
       // The interval exists already after a quick restart, or when the clock was set back.
       const earlier = this.#tiers[0]?.kept.get(start)

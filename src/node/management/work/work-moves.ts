@@ -2,7 +2,10 @@
  * Finds the measures that differ clearly between two ranges of time. This answers "what moved at
  * 03:12?", also for moves that were too short or too small to become a problem.
  */
+
+import { callerLabel, identityOf } from '../../../core/base/index.ts'
 import type { WorkKind, WorkMeasure, WorkMove, WorkSummary } from '../../../core/wire/index.ts'
+import { hasServices } from '../../../core/wire/index.ts'
 
 const MOVES_MAX = 20
 /** A measure has moved if it changed by this factor. */
@@ -76,13 +79,18 @@ const RULES: readonly Rule[] = [
   },
 ]
 
-/** Returns the most harmful moves first. */
+/**
+ * Returns the most harmful moves first.
+ * @param isBeforePartial Whether `before` lacks some work, so that a higher rate proves nothing.
+ */
 export function movesBetween(
   before: readonly WorkSummary[],
   during: readonly WorkSummary[],
   seconds: number,
+  { isBeforePartial = false } = {},
 ): WorkMove[] {
-  const keyOf = ({ kind, name, operation }: WorkSummary) => JSON.stringify([kind, name, operation])
+  const keyOf = (one: WorkSummary) => `${one.operation} ${callerLabel(one)}`
+  const namesService = hasServices([...before, ...during])
   const earlier = new Map(before.map((one) => [keyOf(one), one]))
   const later = new Map(during.map((one) => [keyOf(one), one]))
   const pairs = [...new Map([...earlier, ...later])].map(
@@ -91,17 +99,28 @@ export function movesBetween(
   return RULES.flatMap((rule) =>
     pairs
       .filter(([was, is]) => rule.hasMoved(was, is, seconds))
-      .map(([was, is]) => moveOf(rule, was, is))
+      .map(([was, is]) => moveOf(rule, was, is, { namesService }))
+      .filter((move) => !(isBeforePartial && isSurge(move)))
       .sort((a, b) => Math.abs(b.during - b.before) - Math.abs(a.during - a.before)),
   ).slice(0, MOVES_MAX)
 }
 
-function moveOf({ measure, words }: Rule, was: WorkSummary, is: WorkSummary): WorkMove {
-  const { kind, name, operation } = is
+function isSurge({ before, during, measure }: WorkMove): boolean {
+  return measure === 'per_second' && during > before
+}
+
+function moveOf(
+  { measure, words }: Rule,
+  was: WorkSummary,
+  is: WorkSummary,
+  { namesService }: { readonly namesService: boolean },
+): WorkMove {
+  const { kind, name, operation, service } = is
+  const owner = namesService && service !== undefined ? ` of ${service}` : ''
   const [before, during] = [was[measure] ?? 0, is[measure] ?? 0]
-  const subject = `${NOUNS[kind]} ${name}${operation === '' ? '' : ` (${operation})`}`
+  const subject = `${NOUNS[kind]} ${name}${owner}${operation === '' ? '' : ` (${operation})`}`
   const summary = `${subject}: ${words(during)}, against ${before} before.`
-  return { kind, name, operation, measure, before, during, summary }
+  return { ...identityOf(is), operation, measure, before, during, summary }
 }
 
 function idle(summary: WorkSummary): WorkSummary {

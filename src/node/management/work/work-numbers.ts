@@ -21,7 +21,7 @@ export function numbersOf(cell: WorkCell, seconds: number): WorkNumbers {
     .sort((a, b) => b.count - a.count)
   const isUnknown = count === 0 || (failures === 0 && cell.answers?.[UNKNOWN_OUTCOME] !== undefined)
   return {
-    per_second: threeDigits(count / seconds),
+    per_second: threeDigits((count + (cell.unseen ?? 0)) / seconds),
     failed_percent: isUnknown ? null : threeDigits((100 * failures) / count),
     p50_ms: quantile(cell.total, 0.5),
     p95_ms: quantile(cell.total, 0.95),

@@ -1,17 +1,26 @@
 /** The one question that nodes ask each other about their history, and how a node answers it. */
+
 import { setImmediate } from 'node:timers/promises'
+import { labelWithin } from '../../../core/base/index.ts'
 import { groupRows } from '../../../core/telemetry/index.ts'
 import { isBasicWork, OTHER_WORK, type WorkRow, type WorkSplit } from '../../../core/wire/index.ts'
 import type { WorkFilter } from '../../../observe/http-api/index.ts'
 import { unpackRows } from './packed-rows.ts'
-import { isOfStatement, topKeys, topRows } from './top-rows.ts'
+import { isOfCaller, isOfStatement, topKeys, topRows } from './top-rows.ts'
 import { floorTo, type Period } from './work-history.ts'
 
-export interface WorkQuery extends WorkFilter {
+export interface RowFilter extends WorkFilter {
+  /** Includes the caller's end of calls, which counts the same calls again. */
+  readonly callerEnds?: boolean | undefined
+}
+
+export interface WorkQuery extends RowFilter {
   readonly since: number
   readonly until: number
   /** The labels to keep. */
-  readonly labels: readonly Exclude<WorkSplit, 'name'>[]
+  readonly labels: readonly (Exclude<WorkSplit, 'name'> | 'callee' | 'program_service' | 'via')[]
+  /** Also asks which services have served the node's requests, at any time. */
+  readonly withServed?: boolean
 }
 
 export interface SeriesQuery extends WorkFilter {
@@ -49,6 +58,8 @@ export async function stepsOf(periods: readonly Period[], query: SeriesQuery): P
     rowsOf(period, query, query.by === 'statement').map((row) => ({
       ...row,
       name: labelOf(row, query.by) ?? '',
+      // A step has one row for each operation and name, also if it is about several services.
+      labels: { operation: row.labels.operation },
     }))
   const steps = await inBatches(periods, (batch) =>
     [...Map.groupBy(batch, ({ start }) => floorTo(start, query.step))].map(
@@ -97,13 +108,14 @@ export function labelOf(
 ): string | undefined {
   if (by === undefined) return undefined
   if (by === 'name') return name
-  const label = by === 'caller' ? (labels.caller ?? labels.program) : labels[by]
+  const caller = labels.caller && labelWithin(labels.service, labels.caller)
+  const label = by === 'caller' ? (caller ?? labels.program) : labels[by]
   // A level that lacks the label is split by what it has, so that one view shows all the evidence.
   return cell.level === undefined ? label : (label ?? labels.reason ?? labels.key ?? labels.program)
 }
 
-export function rowsOf({ packed }: Period, filter: WorkFilter, isByStatement = false): WorkRow[] {
-  const { all, kind, name, node, program, routes } = filter
+export function rowsOf({ packed }: Period, filter: RowFilter, isByStatement = false): WorkRow[] {
+  const { all, callerEnds, kind, name, node, program, routes, service } = filter
   const rows = unpackRows(packed, kind, name)
   return (isByStatement ? withStatements(rows) : rows.filter((row) => !isOfStatement(row)))
     .filter((row) =>
@@ -111,8 +123,10 @@ export function rowsOf({ packed }: Period, filter: WorkFilter, isByStatement = f
         ? routes === true
         : all === true || isBasicWork(row.kind, row.labels.operation),
     )
+    .filter((row) => callerEnds === true || !isOfCaller(row))
     .filter((row) => name === undefined || row.name === name)
     .filter(({ labels }) => node === undefined || labels.node === node)
+    .filter(({ labels }) => service === undefined || labels.service === service)
     .filter((row) => program === undefined || programOf(row) === program)
     .map(withRequestsAsLosses)
 }

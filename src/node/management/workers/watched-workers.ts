@@ -51,6 +51,11 @@ export class WatchedWorkers {
     })
   }
 
+  /** While it has any, this node must know which other nodes report the same. */
+  get hasFindings(): boolean {
+    return this.#found.length > 0
+  }
+
   rows(): WorkerRow[] {
     return this.#judge.workers
   }

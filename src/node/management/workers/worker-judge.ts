@@ -108,7 +108,10 @@ export class WorkerJudge {
     this.#rows = [...ofCalls].map(([worker, found]) => rowOf(worker, found, now))
     const measured = await this.#traces.attach([...this.#degradations.findings().keys()], source)
     const log = this.#env.log.scope('queue')
-    const judgement = { detectors: this.#degradations, log, now, place: this.#place, source }
+    // The database counts ages from the time of its statement, so the reads above must not count.
+    const latest = this.#clock.likely(this.#env.clock.wall())
+    const place = this.#place
+    const judgement = { detectors: this.#degradations, log, now: latest, place, source }
     const ofQueues = await findQueueFaults(this.#workers, judgement)
     return [...[...ofCalls.values()].flat(), ...measured, ...ofQueues].map(graded)
   }

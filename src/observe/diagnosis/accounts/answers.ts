@@ -1,8 +1,9 @@
 /**
- * Accounts for time and failures by a change in the mix of answers that dependencies give. Only the
- * answers to the affected work count, so the misses of another caller explain nothing.
+ * Accounts for time and failures by a change in the mix of answers that dependencies and functions
+ * give. Only the answers to the affected work count, so the misses of another caller explain
+ * nothing.
  */
-import { ANSWERS, isNegativeAnswer } from '../../../core/telemetry/index.ts'
+import { ANSWERS, isNegativeAnswer, isShape, OTHER_SHAPE } from '../../../core/telemetry/index.ts'
 import type { AnswerCounts } from '../../../core/wire/index.ts'
 import { accountOfFailures, fatalIn } from './children.ts'
 import type { Line, Sums } from './entries.ts'
@@ -17,7 +18,7 @@ import {
   hasChildren,
 } from './time.ts'
 
-/** A negative answer that has become more frequent. */
+/** A negative answer, or a shape, that has become more frequent. */
 export interface AnswerShift {
   readonly kind: string
   /** Its share of the requests that could have got it. */
@@ -25,8 +26,10 @@ export interface AnswerShift {
 }
 
 export interface AnswerTerm extends AnswerShift {
-  /** The dependency that gives the answer. */
+  /** The dependency or function that gives the answer. */
   readonly line: Line
+  /** For a shape, the one that has lost most of its share. */
+  readonly replaced?: string | undefined
   /** Its part of the added time or failures, which is at least half. */
   readonly share: number
   /** The children that it has multiplied, and the time that this adds to one unit. */
@@ -40,6 +43,8 @@ interface ChildShift extends AnswerShift {
   /** The part of their growth that comes of the mix, and not of more or fewer requests. */
   readonly added: number
 }
+
+type Answered = Pick<Sums, 'answers' | 'shapes'>
 
 const CAUSE_SHARE_MIN = 0.5
 /** The mix is tested only for work that is under suspicion, so this is the level of one test. */
@@ -97,7 +102,7 @@ export function answerBehindFailures(
   const { amount, terms } = accountOfFailures(books, operation)
   const unexplained = terms.reduce((left, { share }) => left - share, 1)
   return largest(
-    shiftsOfChildren(books, operation).map(({ added, each, ...shift }) => {
+    shiftsOfChildren(books, operation, fatalKinds).map(({ added, each, ...shift }) => {
       const fatal = changeOf(books, (sheet) =>
         per(
           fatalIn(books, sheet, operation, (one) => countsIn(one, shift)),
@@ -109,15 +114,20 @@ export function answerBehindFailures(
       const isSurvived = countsIn(books.before, shift).tolerated >= KNOWN_ANSWERS_MIN
       const excess = each.now - (isSurvived ? Math.max(1, each.before) : 0)
       const share = per(Math.min(added, excess, growthOf(fatal)), growthOf(amount))
-      return { ...shift, ledTo: [], share: Math.min(unexplained, share) }
+      const replaced = isShape(shift.kind) && { replaced: replacedShape(books, shift.line) }
+      return { ...shift, ...replaced, ledTo: [], share: Math.min(unexplained, share) }
     }),
   )
 }
 
 /** Returns the shifts that chance does not explain, the largest first. */
-export function shiftsIn(books: Books, sumsIn: (sheet: Sheet) => Sums): AnswerShift[] {
-  const [earlier, answers] = [sumsIn(books.before).answers, sumsIn(books.now).answers]
-  return negativeKinds(answers)
+export function shiftsIn(
+  books: Books,
+  sumsIn: (sheet: Sheet) => Sums,
+  kindsIn = negativeKinds,
+): AnswerShift[] {
+  const [earlier, answers] = [sumsIn(books.before), sumsIn(books.now)]
+  return kindsIn(answers)
     .flatMap((kind) => {
       const [before, now] = [proportionOf(kind, earlier), proportionOf(kind, answers)]
       // A past without recorded kinds yields no evidence.
@@ -127,8 +137,28 @@ export function shiftsIn(books: Books, sumsIn: (sheet: Sheet) => Sums): AnswerSh
     .sort((a, b) => growthOf(b.frequency) - growthOf(a.frequency))
 }
 
-export function negativeKinds(answers: AnswerCounts = {}): string[] {
+export function negativeKinds({ answers = {} }: Answered): string[] {
   return Object.keys(answers).filter(isNegativeAnswer)
+}
+
+/** Work can also fail on an ordinary answer whose content it does not expect. */
+function fatalKinds(answered: Answered): string[] {
+  return [...negativeKinds(answered), ...shapesIn(answered)]
+}
+
+function shapesIn({ shapes = {} }: Answered): string[] {
+  return Object.keys(shapes).filter((kind) => kind !== OTHER_SHAPE)
+}
+
+/** Returns the counts that a kind belongs to. */
+function countsWith(kind: string, { answers = {}, shapes = {} }: Answered): AnswerCounts {
+  return isShape(kind) ? shapes : answers
+}
+
+function replacedShape(books: Books, line: Line): string | undefined {
+  const growth = (kind: string) =>
+    growthOf(changeOf(books, (sheet) => shareOf(proportionOf(kind, sheet.sumsOf(line)))))
+  return shapesIn(books.before.sumsOf(line)).sort((a, b) => growth(a) - growth(b))[0]
 }
 
 export function isMiss(kind: string): boolean {
@@ -136,23 +166,25 @@ export function isMiss(kind: string): boolean {
 }
 
 /** Counts the answers of a kind, and all answers that could have been of that kind. */
-export function proportionOf(kind: string, answers: AnswerCounts = {}): Proportion {
+export function proportionOf(kind: string, answered: Answered): Proportion {
+  const answers = countsWith(kind, answered)
   const hit = HITS.get(kind)
   const rivals = hit === undefined ? Object.keys(answers) : [kind, hit]
   const total = rivals.reduce((sum, one) => sum + (answers[one]?.count ?? 0), 0)
   return { bad: answers[kind]?.count ?? 0, total }
 }
 
-export function shiftsOfChildren(books: Books, operation: string | undefined): ChildShift[] {
+export function shiftsOfChildren(
+  books: Books,
+  operation: string | undefined,
+  kindsIn = negativeKinds,
+): ChildShift[] {
   if (!hasChildren(operation)) return []
   return linesIn(books, ({ isChild }) => isChild === true).flatMap((line) =>
-    shiftsIn(books, (sheet) => sheet.sumsOf(line)).map((shift) => {
+    shiftsIn(books, (sheet) => sheet.sumsOf(line), kindsIn).map((shift) => {
       const inUnit = (field: keyof Proportion) =>
         changeOf(books, (sheet) =>
-          per(
-            proportionOf(shift.kind, sheet.sumsOf(line).answers)[field],
-            unitsOf(sheet.own(operation)),
-          ),
+          per(proportionOf(shift.kind, sheet.sumsOf(line))[field], unitsOf(sheet.own(operation))),
         )
       const [each, asked] = [inUnit('bad'), inUnit('total')]
       const ofMix = growthOf(shift.frequency) * Math.min(asked.before, asked.now)
@@ -162,7 +194,7 @@ export function shiftsOfChildren(books: Books, operation: string | undefined): C
 }
 
 function countsIn(sheet: Sheet, { kind, line }: Pick<ChildShift, 'kind' | 'line'>) {
-  const { count = 0, tolerated = 0 } = sheet.sumsOf(line).answers?.[kind] ?? {}
+  const { count = 0, tolerated = 0 } = countsWith(kind, sheet.sumsOf(line))[kind] ?? {}
   return { count, tolerated }
 }
 

@@ -17,6 +17,9 @@ export interface ChildAccount {
   }[]
 }
 
+/** Matches the errors of work that has run out of time. */
+export const TIMED_OUT = /time.?out|timed out|deadline/i
+
 /** These reasons say that open work is being executed. Work without a reason is too. */
 const RUNNING: ReadonlySet<string | undefined> = new Set([
   undefined,
@@ -34,11 +37,20 @@ const GOOD_UNITS_MIN = 5
 /**
  * The amount is the share of the units that fail. A child counts for the failures that it has in
  * those units, beyond the ones that it also has in the units that succeed.
+ *
+ * @param hasTimedOut Whether the units fail by a timeout. Work that fails for another reason gives
+ *   up its other calls, which are then not to blame.
  */
-export function accountOfFailures(books: Books, operation: string | undefined): ChildAccount {
+export function accountOfFailures(
+  books: Books,
+  operation: string | undefined,
+  hasTimedOut = false,
+): ChildAccount {
+  const givenUp = ({ abandoned = 0 }: Sums, line: Line) =>
+    hasTimedOut || line.kind !== 'call' ? 0 : abandoned
   return byChildren(books, operation, 'failures', (sheet, line) =>
     fatalIn(books, sheet, operation, (one) => ({
-      count: one.sumsOf(line).failures,
+      count: one.sumsOf(line).failures - givenUp(one.sumsOf(line), line),
       tolerated: toleratedIn(one, line, operation),
     })),
   )
@@ -51,21 +63,52 @@ export function fatalIn(
   operation: string | undefined,
   eventsIn: (sheet: Sheet) => Pick<Sums, 'count' | 'tolerated'>,
 ): number {
-  const goodUnits = (one: Sheet) => one.own(operation).count - one.own(operation).failures
+  const goodUnits = (one: Sheet) => ownOf(one, operation).count - ownOf(one, operation).failures
   const witness = goodUnits(sheet) < GOOD_UNITS_MIN ? (books.lately ?? books.before) : sheet
   const harmless = per(eventsIn(witness).tolerated, goodUnits(witness))
   const { count, tolerated } = eventsIn(sheet)
-  return Math.max(0, count - tolerated - harmless * sheet.own(operation).failures)
+  return Math.max(0, count - tolerated - harmless * ownOf(sheet, operation).failures)
+}
+
+/** A call goes on after its caller has given up, and counts only once if it then fails too. */
+function ownOf(sheet: Sheet, operation: string | undefined): Sums {
+  const own = sheet.own(operation)
+  const { abandoned = 0, failures } = own
+  const isCall = sheet.lines.some(
+    ({ line }) => line.kind === 'call' && !line.isChild && !line.operation,
+  )
+  return isCall ? { ...own, failures: Math.max(abandoned, failures - abandoned) } : own
 }
 
 /**
- * Only a dependency counts the failures that its callers have survived. For a nested call, these
- * are at least the failures for which the failing units have no room.
+ * The callee's end of a call does not count the failures that its callers have survived. These are
+ * at least the failures for which the failing units have no room. Those units also have the
+ * retries.
  */
 function toleratedIn(sheet: Sheet, line: Line, operation: string | undefined): number {
-  const [child, own] = [sheet.sumsOf(line), sheet.own(operation)]
+  const [child, own] = [sheet.sumsOf(line), ownOf(sheet, operation)]
   if (line.kind !== 'call') return child.tolerated
-  return Math.max(0, child.failures - own.failures * Math.max(1, per(child.count, own.count)))
+  const { count, failures, repeats = 0, tolerated } = child
+  const room = own.failures * Math.max(1, per(count - repeats, own.count)) + repeats
+  return Math.max(tolerated, failures - room)
+}
+
+/**
+ * Returns how often each unit uses a child, if the work has multiplied that by itself. Retries do
+ * not count, because they never lead to more successes in one unit.
+ */
+export function multipliedUseOf(
+  books: Books,
+  operation: string | undefined,
+  line: Line,
+): Change | undefined {
+  const each = (amount: (sums: Sums) => number) =>
+    changeOf(books, (sheet) => per(amount(sheet.sumsOf(line)), unitsOf(sheet.own(operation))))
+  const [uses, successes] = [
+    each(({ count }) => count),
+    each(({ count, failures }) => count - failures),
+  ]
+  return uses.before > 0 && successes.now >= 2 * Math.max(1, uses.before) ? uses : undefined
 }
 
 export function accountOfSize(books: Books, operation: string | undefined): ChildAccount {
@@ -111,8 +154,8 @@ function byChildren(
   inChild: (sheet: Sheet, line: Line) => number,
 ): ChildAccount {
   const each = (amount: (sheet: Sheet) => number) =>
-    changeOf(books, (sheet) => per(amount(sheet), unitsOf(sheet.own(operation))))
-  const amount = each((sheet) => sheet.own(operation)[field])
+    changeOf(books, (sheet) => per(amount(sheet), unitsOf(ownOf(sheet, operation))))
+  const amount = each((sheet) => ownOf(sheet, operation)[field])
   const isChild = (line: Line) => line.isChild === true && hasChildren(operation)
   const terms = linesIn(books, isChild).map((line) => {
     const part = each((sheet) => inChild(sheet, line))

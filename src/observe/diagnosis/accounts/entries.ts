@@ -3,14 +3,17 @@
  * a *child* for the work that has waited for it.
  */
 import { callerLabel, callingWork } from '../../../core/base/index.ts'
-import { addedAnswers, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import { addedAnswers, addedShapes, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
   type AnswerCounts,
+  ASKED,
+  isCallerEnd,
   isWaitForPool,
   OPEN_WORK,
   OTHER_WORK,
   queueOfStep,
   REFUSED_REQUEST,
+  UNANSWERED,
   type WorkKind,
   type WorkRow,
   type WorkSubject,
@@ -19,10 +22,15 @@ import {
 /** One operation of a subject, or of one of its children. */
 export interface Line extends WorkSubject {
   readonly operation?: string | undefined
-  /** What open work or a request waits for, or who holds a lock or a connection. */
+  /** What open work or a request waits for, who holds a resource, or which node was asked. */
   readonly part?: string | undefined
   readonly isChild?: true | undefined
+  /** For a route that has served requests, the address to which they were sent. */
+  readonly via?: string | undefined
 }
+
+/** The operation of the lines with the callee's end of an edge. Their `part` is its node. */
+export const SERVED = 'served'
 
 export interface Sums {
   readonly count: number
@@ -36,14 +44,26 @@ export interface Sums {
   readonly bytes: number
   /** The time that unfinished work has spent, by Little's law. */
   readonly openMs: number
+  /** The time before the operations began. */
+  readonly waitMs?: number
+  /** The operations that repeated a failed or abandoned one within the same run of their caller. */
+  readonly repeats?: number
+  /** The failures that the caller has given up, such as after its own timeout. */
+  readonly abandoned?: number
   readonly answers?: AnswerCounts
+  readonly shapes?: AnswerCounts
 }
 
-export interface Entry {
-  /** The subject whose account gets the entry, as `KIND:NAME`. */
-  readonly of: string
+export interface SheetLine {
   readonly line: Line
   readonly sums: Sums
+}
+
+export interface Entry extends SheetLine {
+  /** The subject whose account gets the entry, as `KIND:NAME`. */
+  readonly of: string
+  /** For the callee's end of calls, the name of the node that has run them. */
+  readonly node?: string
 }
 
 export const NOTHING: Sums = {
@@ -59,7 +79,7 @@ export const NOTHING: Sums = {
 /** A caller waits for these operations. It does not wait while it holds something. */
 const AWAITED: ReadonlySet<string | undefined> = new Set([
   ...[undefined, 'send', 'publish', 'acquire'],
-  ...['request', 'forward', OPEN_WORK],
+  ...['request', 'forward', OPEN_WORK, ASKED, UNANSWERED],
 ])
 /** These rows are about the same calls as those without an operation. */
 const OF_CALLS: ReadonlySet<string | undefined> = new Set(['request', 'forward'])
@@ -71,21 +91,27 @@ export function ownEntry(row: WorkRow): Entry {
   return { of: callerLabel(row), line: { ...lineOf(row), part }, sums: sumsOf(row) }
 }
 
-/** Returns the entries of these rows in the accounts of their callers. Equal lines are added up. */
+/**
+ * Returns the entries of these rows in the accounts of their callers. Equal lines are added up. A
+ * call may have an entry from each of its ends, which edge-ends.ts joins.
+ */
 export function childEntries(rows: readonly WorkRow[]): Entry[] {
   const entries = new Map<string, Entry>()
   for (const row of rows)
     for (const of of parentsOf(row)) {
-      const part = row.labels.operation === OPEN_WORK ? row.labels.reason : undefined
-      const line = { ...lineOf(row), part, isChild: true } as const
-      const key = `${of}\n${lineKey(line)}`
-      entries.set(key, { of, line, sums: added(entries.get(key)?.sums ?? NOTHING, sumsOf(row)) })
+      const line = childLineOf(row)
+      const node = servingNodeOf(row)
+      const key = `${of}\n${lineKey(line)}\n${node}`
+      const sums = added(entries.get(key)?.sums ?? NOTHING, sumsOf(row))
+      entries.set(key, { of, line, sums, ...(node !== undefined && { node }) })
     }
   return [...entries.values()]
 }
 
-export function lineKey({ isChild, kind, name, operation = '', part = '' }: Line): string {
-  return `${isChild ? '>' : ''}${kind} ${operation} ${name}\n${part}`
+export function lineKey(line: Line): string {
+  const { isChild, kind, name, operation = '', part = '', service, via } = line
+  const edge = via === undefined ? '' : `\n${via} ${service}`
+  return `${isChild ? '>' : ''}${kind} ${operation} ${name}\n${part}${edge}`
 }
 
 /** Returns the line under which open work is counted once it has ended. */
@@ -99,6 +125,7 @@ export function endedLineOf({ isChild, kind, name, operation, part }: Line): Lin
 /** @param weight The factor for `sums`. */
 export function added(sums: Sums, more: Sums, weight = 1): Sums {
   const answers = addedAnswers(sums.answers, more.answers, weight)
+  const shapes = addedShapes(sums.shapes, more.shapes, weight)
   return {
     count: weight * sums.count + more.count,
     ms: weight * sums.ms + more.ms,
@@ -107,20 +134,64 @@ export function added(sums: Sums, more: Sums, weight = 1): Sums {
     tolerated: weight * sums.tolerated + more.tolerated,
     bytes: weight * sums.bytes + more.bytes,
     openMs: weight * sums.openMs + more.openMs,
+    ...positive({
+      waitMs: weight * (sums.waitMs ?? 0) + (more.waitMs ?? 0),
+      repeats: weight * (sums.repeats ?? 0) + (more.repeats ?? 0),
+      abandoned: weight * (sums.abandoned ?? 0) + (more.abandoned ?? 0),
+    }),
     ...(answers && { answers }),
+    ...(shapes && { shapes }),
   }
+}
+
+/** Most lines have none of these amounts, and entries travel. */
+function positive(amounts: Record<'abandoned' | 'repeats' | 'waitMs', number>) {
+  const { abandoned, repeats, waitMs } = amounts
+  return {
+    ...(waitMs > 0 && { waitMs }),
+    ...(repeats > 0 && { repeats }),
+    ...(abandoned > 0 && { abandoned }),
+  }
+}
+
+function childLineOf(row: WorkRow): Line {
+  const { kind, labels, name } = row
+  if (isCallerEnd(kind, labels.operation))
+    return { kind, name, operation: ASKED, part: labels.callee ?? OTHER_WORK }
+  const { node = OTHER_WORK, operation, reason, service, via } = labels
+  if (kind === 'route') return { kind, name, service, via, operation: SERVED, part: node }
+  const part = operation === OPEN_WORK ? reason : undefined
+  return { ...lineOf(row), part, isChild: true, ...(servingNodeOf(row) && { service }) }
+}
+
+/** The rows of lost and forwarded calls are recorded by a node that has not run them. */
+function servingNodeOf({ kind, labels: { node = OTHER_WORK, operation } }: WorkRow) {
+  const isServed = kind === 'call' && (operation === undefined || operation === OPEN_WORK)
+  return isServed ? node : undefined
 }
 
 function parentsOf(row: WorkRow): string[] {
   const { kind, labels, name } = row
-  if (name === OTHER_WORK) return []
-  if (kind === 'step') return aroundStep(name)
-  const { caller, operation } = labels
-  if (caller === undefined || !AWAITED.has(operation) || caller === callerLabel(row)) return []
+  if (kind === 'step') return name === OTHER_WORK ? [] : aroundStep(name)
+  if (name === OTHER_WORK || !AWAITED.has(labels.operation)) return []
+  if (kind !== 'route') return callersOf(row)
+  const { via } = labels
+  return via === undefined
+    ? []
+    : [...callersOf(row), callerLabel({ kind: 'dependency', name: via })]
+}
+
+function callersOf(row: WorkRow): string[] {
+  const { caller, operation } = row.labels
+  if (caller === undefined || caller === callerLabel(row)) return []
   const calling = callingWork(caller)
   // Steps have no rows while they run, so the run has to show what they are waiting for.
-  const isInRun = operation === OPEN_WORK && calling.kind === 'step'
+  const isInRun = isOpen(operation) && calling.kind === 'step'
   return isInRun ? [caller, ...aroundStep(calling.name)] : [caller]
+}
+
+function isOpen(operation: string | undefined): boolean {
+  return operation === OPEN_WORK || operation === UNANSWERED
 }
 
 /** A step is a part of its run, and of the delivery of that run to a worker. */
@@ -144,6 +215,8 @@ function sumsOf({ cell, labels }: WorkRow): Sums {
   const { abandoned = 0, expired = 0, refused = 0 } = cell.losses ?? {}
   // A request for a lock is all wait.
   const ms = (cell.total ?? (labels.operation === 'acquire' ? cell.wait : undefined))?.sum_ms ?? 0
+  // The wait for a worker thread is a part of the call's time.
+  const waitMs = cell.in_threads ? 0 : (cell.wait?.sum_ms ?? 0)
   return {
     // Work that was given up has still run, and is already counted.
     count: cell.count + refused + expired,
@@ -152,7 +225,9 @@ function sumsOf({ cell, labels }: WorkRow): Sums {
     failures: (cell.failures ?? 0) + abandoned + expired + refused,
     tolerated: cell.tolerated ?? 0,
     bytes: cell.bytes ?? 0,
-    openMs: labels.operation === OPEN_WORK ? (cell.level ?? 0) * WORK_INTERVAL_SECONDS * 1000 : 0,
+    openMs: isOpen(labels.operation) ? (cell.level ?? 0) * WORK_INTERVAL_SECONDS * 1000 : 0,
+    ...positive({ waitMs, repeats: cell.repeats ?? 0, abandoned }),
     ...(cell.answers && { answers: cell.answers }),
+    ...(cell.shapes && { shapes: cell.shapes }),
   }
 }

@@ -3,6 +3,7 @@
  * own onset, so that whatever had changed earlier without harm is no part of its account.
  */
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import { linesOfEntries } from './edge-ends.ts'
 import type { Entry } from './entries.ts'
 import { type Books, type SavedSheet, Sheet } from './sheet.ts'
 
@@ -27,6 +28,8 @@ interface Dated {
 /** A fault is found within this many intervals of its onset. */
 const LATEST_MAX = 14
 const NOW_INTERVALS = 5
+/** A callee may end a call this many intervals after its caller has given up. */
+const ENDS_APART_MAX = 4
 /** Rare work needs more than the latest intervals to have this many operations. */
 const NOW_COUNT_MIN = 20
 /** The usual sheet fades with a half-life of five minutes. */
@@ -74,7 +77,9 @@ export class Ledger {
     this.#asked.clear()
     // The first interval is usually incomplete.
     if (this.#intervals++ === 0) return
-    this.#latest.push({ at, sheet: new Sheet({ seconds: WORK_INTERVAL_SECONDS, lines: entries }) })
+    const earlier = () => this.#latest.slice(-ENDS_APART_MAX).flatMap(({ sheet }) => sheet.lines)
+    const lines = linesOfEntries(entries, earlier)
+    this.#latest.push({ at, sheet: new Sheet({ seconds: WORK_INTERVAL_SECONDS, lines }) })
     const oldest = this.#latest.length > LATEST_MAX ? this.#latest.shift() : undefined
     if (oldest !== undefined && !this.#isInFault(oldest.at))
       this.#usual.absorb(oldest.sheet, FADE_FACTOR)

@@ -3,6 +3,7 @@
  * a pool. By the utilisation law, load = arrivals × attempts × the time of each. A wait grows
  * without bound as the load nears the capacity, so it is the factors of the load that are compared.
  */
+import { callingWork } from '../../../core/base/index.ts'
 import {
   isSignalWait,
   REFUSED_REQUEST,
@@ -10,9 +11,10 @@ import {
   WAIT_FOR_ORDER_KEY,
   WAIT_FOR_RETRY,
   WAIT_FOR_TIMER,
+  WORK_KINDS,
   type WorkKind,
 } from '../../../core/wire/index.ts'
-import type { Sums } from './entries.ts'
+import type { Line, Sums } from './entries.ts'
 import { type Books, linesIn, openIn, per, type Sheet } from './sheet.ts'
 import { type Change, changeOf, growthOf } from './time.ts'
 
@@ -65,6 +67,13 @@ const RATIO_MAX = 100
 export function stagesOf(kind: WorkKind, operation: string | undefined): Stages {
   if (operation === 'acquire' || operation === 'hold') return OF_POOL
   return STAGES[kind] ?? { arrival: operation, service: operation }
+}
+
+/** Returns the operation that runs the code of a `caller`, or undefined for a program. */
+export function executionOf(label: string): Line | undefined {
+  const { kind: given, ...named } = callingWork(label)
+  const kind = WORK_KINDS.find((one) => one === given)
+  return kind && { kind, ...named, operation: stagesOf(kind, undefined).service }
 }
 
 export function accountOfLoad(books: Books, { arrival, service }: Stages): LoadAccount {

@@ -5,6 +5,7 @@
 import { callerLabel } from '../../../core/base/index.ts'
 import { OPEN_WORK, WAIT_FOR_RESUME } from '../../../core/wire/index.ts'
 import { isRunning } from './children.ts'
+import { isEdgeEnd } from './edge-ends.ts'
 import { type Entry, type Line, NOTHING } from './entries.ts'
 import type { Ledger } from './ledger.ts'
 import { rateOf } from './load.ts'
@@ -58,7 +59,9 @@ export function loopIn(books: Books, operation: string | undefined): Loop | unde
  * because the pauses have most of that time.
  */
 function pausesUntilDeadline(books: Books): boolean {
-  const isCall = books.now.lines.some(({ line }) => !line.isChild && line.kind === 'call')
+  const isCall = books.now.lines.some(
+    ({ line }) => !line.isChild && line.kind === 'call' && !isEdgeEnd(line),
+  )
   const { count, failures } = books.now.own(undefined)
   if (!isCall || failures < count) return false
   return accountOfTime(books, undefined)?.terms[0]?.is === 'rest'

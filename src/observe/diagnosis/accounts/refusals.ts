@@ -47,13 +47,17 @@ function isOfServedOnly(child: Line, sheet: Sheet, usual: Sheet): boolean {
  */
 function ofChild(sums: Sums, room: number): Sums {
   const others = (count: number, tolerated = 0) => count - Math.min(tolerated, room)
-  const answers = Object.entries(sums.answers ?? {}).map(([kind, { count, tolerated }]) => [
-    kind,
-    { count, tolerated: others(count, tolerated) },
-  ])
+  const ofKinds = (counts: Sums['answers'] = {}) =>
+    Object.fromEntries(
+      Object.entries(counts).map(([kind, { count, tolerated }]) => [
+        kind,
+        { count, tolerated: others(count, tolerated) },
+      ]),
+    )
   return {
     ...sums,
     tolerated: others(sums.failures, sums.tolerated),
-    answers: Object.fromEntries(answers),
+    answers: ofKinds(sums.answers),
+    shapes: ofKinds(sums.shapes),
   }
 }

@@ -1,7 +1,17 @@
 /** What one subject and its children have done during some time. */
 import { callerLabel, heldBytes } from '../../../core/base/index.ts'
-import { OPEN_WORK, type WorkRow, type WorkSubject } from '../../../core/wire/index.ts'
-import { added, childEntries, type Line, lineKey, NOTHING, ownEntry, type Sums } from './entries.ts'
+import { isCallerEnd, OPEN_WORK, type WorkRow, type WorkSubject } from '../../../core/wire/index.ts'
+import { isEdgeEnd, linesOfEntries } from './edge-ends.ts'
+import {
+  added,
+  childEntries,
+  type Line,
+  lineKey,
+  NOTHING,
+  ownEntry,
+  type SheetLine,
+  type Sums,
+} from './entries.ts'
 
 /** An account compares two sheets of one subject. */
 export interface Books {
@@ -11,11 +21,6 @@ export interface Books {
   readonly lately?: Sheet
 }
 
-export interface SheetLine {
-  readonly line: Line
-  readonly sums: Sums
-}
-
 export interface SavedSheet {
   readonly seconds: number
   readonly lines: readonly SheetLine[]
@@ -23,6 +28,8 @@ export interface SavedSheet {
 
 /** Further children count as time that is not measured. */
 const LINES_MAX = 100
+/** The ends of edges have this much room beside them. */
+const EDGE_ENDS_MAX = 100
 /** A sheet travels to the next judge with only its largest children. */
 const SAVED_LINES_MAX = 20
 /** A line of a fading sheet is forgotten below this many operations. */
@@ -34,6 +41,8 @@ const LINE_BYTES = 400
 export class Sheet {
   #seconds: number
   readonly #lines = new Map<string, SheetLine>()
+  /** How many of the lines are ends of edges. */
+  #edgeEnds = 0
 
   constructor({ lines, seconds }: SavedSheet) {
     this.#seconds = seconds
@@ -43,11 +52,13 @@ export class Sheet {
   /** @param rows The rows of all subjects during that time. They must have their `caller`. */
   static of(subject: WorkSubject, rows: readonly WorkRow[], seconds: number): Sheet {
     const label = callerLabel(subject)
-    const own = rows.filter((row) => callerLabel(row) === label).map(ownEntry)
+    const own = rows
+      .filter((row) => callerLabel(row) === label && !isCallerEnd(row.kind, row.labels.operation))
+      .map(ownEntry)
     const children = childEntries(rows)
       .filter(({ of }) => of === label)
       .sort((a, b) => b.sums.ms - a.sums.ms)
-    return new Sheet({ seconds, lines: [...own, ...children] })
+    return new Sheet({ seconds, lines: linesOfEntries([...own, ...children]) })
   }
 
   static sum(sheets: readonly Sheet[]): Sheet {
@@ -64,7 +75,7 @@ export class Sheet {
   get bytes(): number {
     let bytes = SHEET_BYTES
     for (const [key, { sums }] of this.#lines)
-      bytes += LINE_BYTES + 2 * heldBytes(key) + heldBytes(sums.answers)
+      bytes += LINE_BYTES + 2 * heldBytes(key) + heldBytes(sums.answers) + heldBytes(sums.shapes)
     return bytes
   }
 
@@ -76,8 +87,16 @@ export class Sheet {
     const key = lineKey(line)
     const known = this.#lines.get(key)
     if (known !== undefined) this.#lines.set(key, { line, sums: added(known.sums, sums) })
-    else if (this.#lines.size < LINES_MAX || (!line.isChild && line.part === undefined))
+    else if (this.#hasRoomFor(line)) {
       this.#lines.set(key, { line, sums })
+      if (isEdgeEnd(line)) this.#edgeEnds++
+    }
+  }
+
+  #hasRoomFor(line: Line): boolean {
+    if (isEdgeEnd(line)) return this.#edgeEnds < EDGE_ENDS_MAX
+    const isOwn = !line.isChild && line.part === undefined
+    return isOwn || this.#lines.size - this.#edgeEnds < LINES_MAX
   }
 
   /** Adds a later sheet, after multiplying this one by `weight`. */
@@ -86,8 +105,9 @@ export class Sheet {
     if (weight !== 1)
       for (const [key, { line, sums }] of this.#lines) {
         const faded = added(sums, NOTHING, weight)
-        if (faded.count < COUNT_MIN && faded.openMs < 1) this.#lines.delete(key)
-        else this.#lines.set(key, { line, sums: faded })
+        if (faded.count >= COUNT_MIN || faded.openMs >= 1)
+          this.#lines.set(key, { line, sums: faded })
+        else if (this.#lines.delete(key) && isEdgeEnd(line)) this.#edgeEnds--
       }
     for (const { line, sums } of later.#lines.values()) this.add(line, sums)
   }
@@ -105,8 +125,13 @@ export class Sheet {
 
   save(): SavedSheet {
     const weightOf = ({ line, sums }: SheetLine) =>
-      line.isChild ? sums.ms + sums.openMs + 1000 * sums.failures : Number.MAX_VALUE
-    const lines = this.lines.sort((a, b) => weightOf(b) - weightOf(a)).slice(0, SAVED_LINES_MAX)
+      line.isChild || isEdgeEnd(line)
+        ? sums.ms + sums.openMs + 1000 * sums.failures
+        : Number.MAX_VALUE
+    const sorted = this.lines.sort((a, b) => weightOf(b) - weightOf(a))
+    const lines = [false, true].flatMap((isEnd) =>
+      sorted.filter(({ line }) => isEdgeEnd(line) === isEnd).slice(0, SAVED_LINES_MAX),
+    )
     return { seconds: this.#seconds, lines }
   }
 }

@@ -12,7 +12,7 @@ export interface Proportion {
 /** The budget of false alarms stops shrinking after this many intervals, which is 100 hours. */
 const HORIZON_INTERVALS = 36_000
 /** Even a single test on a new fabric needs this much evidence, about three standard deviations. */
-const EVIDENCE_MIN = 6
+export const EVIDENCE_MIN = 6
 
 export function shareOf({ bad, total }: Proportion): number {
   return total === 0 ? 0 : bad / total

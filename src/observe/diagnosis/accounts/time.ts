@@ -123,6 +123,11 @@ export function restOf(terms: readonly TimeTerm[]): number {
   return terms.find(({ is }) => is === 'rest')?.share ?? 0
 }
 
+export function isDelayedByChild(books: Books, operation: string | undefined): boolean {
+  const [largest] = accountOfTime(books, operation)?.terms ?? []
+  return largest?.is === 'child' && largest.line.operation !== 'acquire' && largest.share >= 0.5
+}
+
 export function changeOf({ before, now }: Books, of: (sheet: Sheet) => number): Change {
   return { before: of(before), now: of(now) }
 }
@@ -193,8 +198,9 @@ function spentIn(books: Books, operation: string | undefined, each: Each): Spent
 
 /** Returns the time of the longest child of a unit. A child that few units have counts for less. */
 function longestIn(sheet: Sheet, spent: readonly Spent[], units: number): number {
-  const children = spent.filter(({ isWait }) => !isWait).map(({ line }) => sheet.sumsOf(line))
-  return Math.max(0, ...children.map(({ count, ms }) => per(ms, Math.max(count, units))))
+  const eachMs = ({ line }: Spent) =>
+    per(sheet.sumsOf(line).ms, Math.max(sheet.sumsOf(line).count, units))
+  return Math.max(0, ...spent.filter(({ isWait }) => !isWait).map(eachMs))
 }
 
 function isPartOf({ isChild, kind, operation: own, part }: Line, operation?: string): boolean {

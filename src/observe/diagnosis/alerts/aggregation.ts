@@ -101,6 +101,11 @@ export class Aggregation {
     return group?.unattended.size === 0 ? group : undefined
   }
 
+  /** Returns the id under which an alert is sent, which is that of its aggregate if it has one. */
+  sentAs(alertId: string): string {
+    return this.#groups.get(alertId)?.id ?? alertId
+  }
+
   resolve(alertId: string): void {
     const group = this.#groups.get(alertId)
     if (group === undefined) return

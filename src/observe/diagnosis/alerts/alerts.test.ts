@@ -6,7 +6,13 @@ import type { Problem } from '../../../core/wire/index.ts'
 import { Alerts } from './alerts.ts'
 import { ThresholdWatch, type ThresholdWatchOptions } from './threshold-watch.ts'
 
-function scene(options: ThresholdWatchOptions = {}) {
+const thresholds = {
+  ...ALERT_PRESETS.default,
+  avg_latency_ms: { warning: 100, error: 500, critical: 1000 },
+  throughput_rps: ALERT_PRESETS.production.throughput_rps,
+}
+
+function scene(options: ThresholdWatchOptions = { thresholds }) {
   const lines: string[] = []
   const note = (level: string) => (message: string) => void lines.push(`${level} ${message}`)
   const log: LogScope = {

@@ -24,8 +24,6 @@ import { type Alert, headlineOf, type Problem } from '../../../core/wire/index.t
 import { type AlertFeed, type AlertSubscriber, createAlertFeed } from './feed.ts'
 
 const HISTORY_MAX = 1_000
-/** These problems are shown by the alerts of their thresholds. */
-const THRESHOLD_CODES: ReadonlySet<string> = new Set(['alert_active', 'peer_vanished'])
 
 type Entry = { -readonly [K in keyof AlertHistoryRecord]: AlertHistoryRecord[K] }
 
@@ -168,8 +166,11 @@ export function alertOfProblem(
 
 /** The metric of a problem's alert is the problem's code, which routing rules can match. */
 function causeOf(problem: Problem, clusterId: string, now: number): AlertCause | undefined {
-  const { code, nodes, remedy, severity, until } = problem
-  if (until !== null || severity === 'info' || THRESHOLD_CODES.has(code)) return undefined
+  const { code, impact, nodes, remedy, severity, until } = problem
+  // The alert about a lost node has a fixed severity, and does not say what users lose.
+  const hasOtherAlert =
+    code === 'alert_active' || (code === 'peer_vanished' && impact === undefined)
+  if (until !== null || severity === 'info' || hasOtherAlert) return undefined
   return {
     alert_id: problemAlertId(problem),
     severity,

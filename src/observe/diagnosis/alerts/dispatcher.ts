@@ -36,7 +36,7 @@ const UNDER_WAY_MAX = 1_000
 /** Minimum interval between log messages about a failing channel. */
 const FAILURE_LOG_MS = 60_000
 const MESSAGE_CHARACTERS_MAX = 500
-const MISSED_MAX = 1_000
+const NOTED_MAX = 1_000
 
 interface Outlet {
   readonly channel: AlertChannel
@@ -44,6 +44,8 @@ interface Outlet {
   readonly redact: (text: string) => string
   /** The ids of the alerts whose latest notification was dropped, or has failed for now. */
   readonly missed: Set<string>
+  /** The ids of the alerts whose latest notification has arrived. */
+  readonly arrived: Set<string>
 }
 
 export class Dispatcher {
@@ -82,7 +84,10 @@ export class Dispatcher {
           config.rate_window_seconds * 1000,
         )
         const redact = createRedactor(channel.config)
-        return [channel.channel_id, { channel, limit, redact, missed: new Set<string>() }]
+        return [
+          channel.channel_id,
+          { channel, limit, redact, missed: new Set(), arrived: new Set() },
+        ]
       }),
     )
     this.#templates = new Map(
@@ -164,10 +169,30 @@ export class Dispatcher {
 
   /** Whether some of these channels accept an alert, and none of those has missed it. */
   reaches(channelIds: readonly string[], { alert_id: id, severity }: Alert): boolean {
-    const outlets = channelIds
-      .flatMap((channelId) => this.#outlets.get(channelId) ?? [])
-      .filter(({ channel }) => filterReason(channel, severity) === null)
+    const outlets = this.#accepting(channelIds, severity)
     return outlets.length > 0 && !outlets.some(({ missed }) => missed.has(id))
+  }
+
+  /** Says for each channel that accepts a severity whether it has got one of these alerts. */
+  arrivals(
+    channelIds: readonly string[],
+    ids: readonly string[],
+    severity: AlertSeverity,
+  ): boolean[] {
+    return this.#accepting(channelIds, severity).map(({ arrived }) =>
+      ids.some((id) => arrived.has(id)),
+    )
+  }
+
+  /**
+   * Says where those of these channels lead that accept a severity. It has secrets, apart from
+   * passwords, which could be guessed from a hash.
+   */
+  addressesOf(channelIds: readonly string[], severity: AlertSeverity): unknown[] {
+    return this.#accepting(channelIds, severity).map(({ channel: { backend, config } }) => [
+      backend,
+      { ...config, password: undefined },
+    ])
   }
 
   /** Cancels pending redeliveries of an alert that was acknowledged or resolved. */
@@ -178,6 +203,12 @@ export class Dispatcher {
   stop(): void {
     this.#stopping.abort()
     this.#redelivery.stop()
+  }
+
+  #accepting(channelIds: readonly string[], severity: AlertSeverity): Outlet[] {
+    return channelIds
+      .flatMap((channelId) => this.#outlets.get(channelId) ?? [])
+      .filter(({ channel }) => filterReason(channel, severity) === null)
   }
 
   #sendsResolved({ channel }: Outlet): boolean {
@@ -201,7 +232,8 @@ export class Dispatcher {
   #admit(channelId: string, alert: Alert): Outlet | undefined {
     const outlet = this.#outlets.get(channelId)
     const reason = this.#refusal(outlet, alert.severity)
-    if (outlet !== undefined) noteMissed(outlet, alert, reason !== null)
+    if (outlet !== undefined) note(outlet.missed, alert, reason !== null)
+    outlet?.arrived.delete(alert.alert_id)
     if (reason === null) return outlet
     if (reason === RATE_LIMITED) this.outcomes.rate_limited++
     if (this.#log.debugOn)
@@ -275,8 +307,10 @@ export class Dispatcher {
       this.#stopping.signal,
     )
     this.#underWay--
-    if (notification.action === 'trigger')
-      noteMissed(outlet, notification.alert, !outcome.success && outcome.retriable)
+    if (notification.action === 'trigger') {
+      note(outlet.missed, notification.alert, !outcome.success && outcome.retriable)
+      note(outlet.arrived, notification.alert, outcome.success)
+    }
     this.outcomes[outcome.success ? 'sent' : 'failed']++
     this.#report(outlet, notification.alert.alert_id, outcome, retryCount)
     return outcome
@@ -322,11 +356,11 @@ function endOf(alert: Alert): Alert {
   return { ...alert, message: `Resolved: ${alert.message}`, resolved: true }
 }
 
-function noteMissed({ missed }: Outlet, { alert_id: id }: Alert, isMissed: boolean): void {
-  missed.delete(id)
-  if (isMissed) missed.add(id)
-  const [oldest] = missed
-  if (missed.size > MISSED_MAX) missed.delete(oldest as string)
+function note(ids: Set<string>, { alert_id: id }: Alert, isAmong: boolean): void {
+  ids.delete(id)
+  if (isAmong) ids.add(id)
+  const [oldest] = ids
+  if (ids.size > NOTED_MAX) ids.delete(oldest as string)
 }
 
 function absent(name: AlertBackendName): AlertBackend {

@@ -14,6 +14,7 @@
  * alerts.subscribe('notifier', (event) => notifier.handle(event))
  */
 
+import { hash } from 'node:crypto'
 import type { Cancel, Env, LogScope } from '../../../core/base/index.ts'
 import type {
   AlertAggregate,
@@ -152,6 +153,26 @@ export class Notifier {
       wanted.channels.every((channel) => its.channels.includes(channel)) &&
       (wanted.policy === null || wanted.policy === its.policy)
     )
+  }
+
+  /** Says for each channel that accepts a fired alert whether it has got it, or its aggregate. */
+  arrivalsOf(alert: Alert): boolean[] {
+    const ids = [alert.alert_id, this.#aggregation.sentAs(alert.alert_id)]
+    return this.#dispatcher.arrivals(this.#targetsOf(alert), ids, alert.severity)
+  }
+
+  /**
+   * Returns a text that is equal on two nodes if they would send an alert to the same people, now
+   * and when it escalates. It is undefined if no channel accepts the alert now.
+   */
+  destinationOf(alert: Alert): string | undefined {
+    const { policy } = this.#route(alert)
+    const addressesOf = (ids: readonly string[]) =>
+      this.#dispatcher.addressesOf(ids, alert.severity)
+    const first = addressesOf(this.#targetsOf(alert))
+    if (!this.#config.enabled || first.length === 0) return undefined
+    const later = policy && [policy.default_channels, ...Object.values(policy.escalation_levels)]
+    return hash('sha256', JSON.stringify([first, later?.map(addressesOf)])).slice(0, 16)
   }
 
   eraseErrors(erased: ErasedErrors): void {

@@ -67,10 +67,13 @@ export class ThresholdWatch {
   check(record: ClusterMeasurements): void {
     const { thresholds = ALERT_PRESETS.default } = this.#options
     for (const metric of ALERT_METRICS) {
-      const value = record[metric]
+      const [value, limits] = [record[metric], thresholds[metric]]
       if (typeof value !== 'number' || !Number.isFinite(value)) continue
-      if (metric === 'throughput_rps') this.#checkThroughput(record.cluster_id, value)
-      else this.#step(record.cluster_id, metric, value, thresholds[metric])
+      if (this.#log.debugOn)
+        this.#log.debug(`${metric} is ${value.toFixed(1)}, and ${limits ? 'has' : 'has no'} limits`)
+      if (limits === undefined) continue
+      if (metric === 'throughput_rps') this.#checkThroughput(record.cluster_id, value, limits)
+      else this.#step(record.cluster_id, metric, value, limits)
     }
   }
 
@@ -113,9 +116,9 @@ export class ThresholdWatch {
     this.#observers.push(observer)
   }
 
-  #checkThroughput(clusterId: string, value: number): void {
+  #checkThroughput(clusterId: string, value: number, shares: AlertLimits): void {
     const metric = 'throughput_rps'
-    const limits = this.#baseline.limits()
+    const limits = this.#baseline.limits(shares)
     if (typeof limits !== 'string') this.#step(clusterId, metric, value, limits)
     else {
       if (this.#log.debugOn)

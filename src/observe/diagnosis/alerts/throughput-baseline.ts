@@ -15,8 +15,6 @@ import type { AlertLimits } from '../../../core/telemetry/index.ts'
  * Throughput is not checked for a cluster whose baseline is below this many requests per second.
  */
 const BASELINE_MIN_RPS = 5
-/** The fractions of the baseline at which the bands begin. */
-const DROP_SHARES: AlertLimits = { warning: 0.5, error: 0.2, critical: 0.05 }
 /** Number of recent samples from which the baseline is computed. */
 const SAMPLES_MAX = 100
 const HOLD_OUT_MS = 3_600_000
@@ -27,27 +25,26 @@ export type ThroughputBaseline = ReturnType<typeof createThroughputBaseline>
 export function createThroughputBaseline(clock: Pick<Clock, 'monotonic'>, samplesMin: number) {
   const samples = new BoundedQueue<number>(SAMPLES_MAX)
   let droppingSinceMs: number | undefined
-  let known: AlertLimits | string | undefined
 
-  function judge(): AlertLimits | string {
+  function judge(shares: AlertLimits): AlertLimits | string {
     if (samples.length < samplesMin)
       return `${samples.length} of ${samplesMin} samples with traffic so far`
     const baseline = upperMedian([...samples])
     if (baseline < BASELINE_MIN_RPS)
       return `the cluster's normal is ${baseline.toFixed(1)} requests a second, below ${BASELINE_MIN_RPS}`
     return {
-      critical: DROP_SHARES.critical * baseline,
-      error: DROP_SHARES.error * baseline,
-      warning: DROP_SHARES.warning * baseline,
+      critical: shares.critical * baseline,
+      error: shares.error * baseline,
+      warning: shares.warning * baseline,
     }
   }
 
   return {
-    /** Returns the throughput limits, or a string that explains why there are none. */
-    limits(): AlertLimits | string {
-      known ??= judge()
-      return known
-    },
+    /**
+     * Returns the throughput limits, or a string that explains why there are none.
+     * @param shares The fractions of the baseline at which the bands begin.
+     */
+    limits: judge,
     /**
      * Records a sample. Zero is ignored. `dropping` marks a sample as part of a drop, which is
      * excluded from the baseline.
@@ -57,9 +54,7 @@ export function createThroughputBaseline(clock: Pick<Clock, 'monotonic'>, sample
       else droppingSinceMs = undefined
       const isHeldOut =
         droppingSinceMs !== undefined && clock.monotonic() - droppingSinceMs < HOLD_OUT_MS
-      if (!(rps > 0) || isHeldOut) return
-      samples.push(rps)
-      known = undefined
+      if (rps > 0 && !isHeldOut) samples.push(rps)
     },
   }
 }

@@ -1,5 +1,5 @@
 /** States the account of a degradation: where the time has gone, or which child has failed. */
-import { remedyForError, shellCommand } from '../../../core/telemetry/index.ts'
+import { FIRST_LOOK, isShape, remedyForError, shellCommand } from '../../../core/telemetry/index.ts'
 import {
   isSignalWait,
   OPEN_WORK,
@@ -14,7 +14,7 @@ import type { Line } from '../accounts/entries.ts'
 import { accountOfLoad, type Holder, rateOf, stagesOf } from '../accounts/load.ts'
 import type { Loop } from '../accounts/loops.ts'
 import { refusedAsFailed } from '../accounts/refusals.ts'
-import { type Books, openIn } from '../accounts/sheet.ts'
+import { type Books, openIn, per } from '../accounts/sheet.ts'
 import { accountOfTime, type Change, growthOf, type TimeTerm } from '../accounts/time.ts'
 import { listed, timeText } from './amounts.ts'
 import { remedyForAnswer, shiftText } from './answer-wording.ts'
@@ -22,6 +22,7 @@ import {
   type Degradation,
   effectOf,
   endedWorkOf,
+  hasTimedOut,
   isRouteRefusal,
   isTurnedAway,
   loopOf,
@@ -32,6 +33,8 @@ import { callerText, isHandler, operationsOf } from './wording.ts'
 export interface AccountWords {
   /** A sentence for the summary, if one term has most of the effect. */
   readonly cause?: string | undefined
+  /** A sentence that says more about the symptom, if there is no `cause`. */
+  readonly note?: string
   /** A sentence for a summary that names no cause. */
   readonly ruledOut?: string | undefined
   /** Whether `remedy` says how to undo the change, so that it is the whole advice. */
@@ -39,8 +42,10 @@ export interface AccountWords {
   /** Replaces the advice for the symptom. */
   readonly remedy?: string | undefined
   readonly evidence: readonly string[]
-  /** The dependency whose changed answers `cause` reports. */
-  readonly answering?: string
+  /** The dependency or function whose changed answers `cause` reports. */
+  readonly answering?: Line
+  /** Set if the callee has changed, so that the code of this work is not under suspicion. */
+  readonly blamesCallee?: boolean
   /** What `cause` adds to the member `work` of the problem. */
   readonly work?: { readonly is_loop: true }
 }
@@ -85,6 +90,28 @@ export function accountWords(
   return { evidence, ...(isFailing && fatalAnswerWords(degradation, books, shown)) }
 }
 
+/**
+ * Says that work which its callers give up is itself the one that does not finish. Otherwise the
+ * reader could not tell a hang from a timeout that is too short.
+ */
+export function unfinishedWords(degradation: Degradation): Pick<AccountWords, 'note' | 'remedy'> {
+  const { books, series, symptom } = degradation
+  const isOfSymptom = symptom === 'abandoned' || symptom === 'time' || hasTimedOut(degradation)
+  if (books === undefined || !isOfSymptom || !['call', 'route'].includes(series.kind)) return {}
+  const { abandoned = 0, count } = books.now.own(series.operation)
+  const { amount, terms } = accountOfRunning(books, series.operation)
+  const rate = rateOf(books, series.operation)
+  // More arrivals raise the number of running operations too.
+  const usual = amount.before * Math.max(1, per(rate.now, rate.before))
+  const inChildren = terms.reduce((sum, { share }) => sum + share, 0)
+  if (abandoned <= LISTED_SHARE_MIN * count || amount.now < 2 * usual || inChildren >= 0.5)
+    return {}
+  return {
+    note: `They do not finish in time: on average ${rounded(amount.now)} are running, up from ${rounded(amount.before)}, and no nested work accounts for that.`,
+    remedy: `Find what they wait for, and give that wait a time limit. ${FIRST_LOOK}`,
+  }
+}
+
 function holderWords(books: Books, kind: WorkKind, shown: Shown): AccountWords {
   const { cause, remedy: ofTime } = timeWords(accountOfTime(books, 'acquire')?.terms ?? [], shown)
   const { holder } = accountOfLoad(books, stagesOf(kind, 'acquire'))
@@ -104,7 +131,7 @@ function refusalWords(books: Books, shown: Shown): AccountWords {
   return {
     cause: `Behind the refusals, ${shiftText(shown(answer.line).name, answer)}.`,
     remedy: `${remedyForAnswer(answer.kind)} If all is well there, check what the clients ask for.`,
-    answering: answer.line.name,
+    answering: answer.line,
     evidence: [],
   }
 }
@@ -141,7 +168,8 @@ function fatalAnswerWords({ error, series }: Degradation, books: Books, shown: S
     answer && {
       cause: `Behind the failures, ${shiftText(shown(answer.line).name, answer)}.`,
       remedy: remedyForError(error) ?? remedyForAnswer(answer.kind),
-      answering: answer.line.name,
+      answering: answer.line,
+      blamesCallee: isShape(answer.kind),
     }
   )
 }
@@ -155,7 +183,7 @@ function slownessWords(books: Books, operation: string | undefined, shown: Shown
     cause: `Most of the added time is ${more}, because ${shiftText(shown(answer.line).name, answer)}.`,
     remedy: `${remedyForAnswer(answer.kind)} ${ACCEPT}`,
     evidence: termLines(terms),
-    answering: answer.line.name,
+    answering: answer.line,
   }
 }
 

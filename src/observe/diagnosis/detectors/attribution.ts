@@ -1,7 +1,7 @@
 /**
  * Turns a deviation into a degradation: finds the label value that accounts for the excess, and the
  * numbers that describe it. Like Honeycomb's BubbleUp and Adtributor (Bhagwan et al., NSDI 2014),
- * it looks for a value that explains most of the excess while the rest differs clearly.
+ * it looks for a value that explains most of the excess while its peers differ clearly.
  */
 import {
   bucketStartMs,
@@ -11,6 +11,7 @@ import {
   WORK_INTERVAL_SECONDS,
 } from '../../../core/telemetry/index.ts'
 import { CONSUMER_SILENT } from '../../../core/wire/index.ts'
+import { TIMED_OUT } from '../accounts/children.ts'
 import { evidenceOfRise, shareOf } from '../accounts/significance.ts'
 import {
   type Contribution,
@@ -18,11 +19,9 @@ import {
   dominantValue,
   type Levels,
   type Spared,
-  TIMED_OUT,
 } from './degradation.ts'
 import {
   attemptsIn,
-  type Criterion,
   isSized,
   type JudgedRow,
   type Measure,
@@ -32,6 +31,7 @@ import {
   TIME,
 } from './measures.ts'
 import type { Deviation, IntervalRows } from './own-past.ts'
+import { peersOf } from './peers.ts'
 import type { SlicedSeries } from './sliced-series.ts'
 import {
   isRequester,
@@ -39,6 +39,7 @@ import {
   SCOPE_LABELS,
   type Scope,
   type ScopeLabel,
+  type Series,
   type Slice,
 } from './slices.ts'
 import type { TrafficDeviation } from './traffic.ts'
@@ -67,22 +68,24 @@ const SENDERS_FIRST = [...new Set(['program', 'caller', ...SCOPE_LABELS] as cons
 
 export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation): Degradation {
   const { deviation, measure } = inSlice
-  const { criterion, since } = deviation
+  const { criterion, isEarly, since } = deviation
   const affected = sliced.recent.filter(({ at }) => at >= since)
   // The first interval is usually affected only in part, which would blur levels and contrasts.
-  const measured = affected.length > 2 && affected[0]?.at === since ? affected.slice(1) : affected
+  const hasMore = affected.length > (isEarly ? 1 : 2)
+  const measured = hasMore && affected[0]?.at === since ? affected.slice(1) : affected
   const rows = measured.flatMap((interval) => interval.rows)
   // The size of a message is chosen by its sender, whichever node that is connected to.
   const isOfSenders = measure.name === 'bytes' && sliced.series.kind !== 'call'
   const labels = isOfSenders ? SENDERS_FIRST : SCOPE_LABELS
-  const scope = scopeOf(rows, labels, measure, criterion) ?? scopeOfSlice(rows, inSlice)
+  const scope =
+    scopeOf(rows, labels, inSlice, sliced.series) ?? scopeOfSlice(rows, inSlice, sliced.series)
   const count = (some: readonly JudgedRow[]) => proportionIn(some, measure, criterion.fromBucket)
 
   const scoped = measured
     .map(({ at, rows }) => ({ at, rows: rowsIn(rows, scope) }))
     .filter((interval) => interval.rows.length > 0)
   const shown = scoped.slice(-SHOWN_INTERVALS).flatMap((interval) => interval.rows)
-  const others = scope && rows.filter(({ labels }) => labels[scope.label] !== scope.value)
+  const others = scope && peersOf(rows, scope, sliced.series)
   const past = inSlice.past && ((scope && sliced.sliceOf(scope)) ?? inSlice.past)
   const { bad, total } = count(shown)
   const addedShare = Math.max(0, shareOf({ bad, total }) - shareOf(criterion.usual))
@@ -90,7 +93,7 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
     const seen = count([row])
     return seen.bad - seen.total * shareOf(criterion.usual)
   }
-  const error = isSized(measure) ? undefined : commonestError(shown, measure)
+  const error = hasNoError(measure, sliced) ? undefined : commonestError(shown, measure)
   // A failure that takes no time ends in the interval in which its fault began.
   const isPrompt =
     measure.name === 'failures' &&
@@ -122,6 +125,7 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
     isConsumerSilent: error?.fingerprint === CONSUMER_SILENT,
     reason: measure.name === 'loads' ? commonestReason(shown) : undefined,
     isStreak: deviation.isStreak,
+    isEarly,
     isStanding: inSlice.past === undefined,
     isNested: measure === TIME && past !== undefined ? isNested(shown, past) : undefined,
   }
@@ -130,7 +134,7 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
 export function explainTraffic(
   sliced: SlicedSeries,
   { scope }: Slice,
-  { direction, rate, since, usualRate }: TrafficDeviation,
+  { direction, isEarly, rate, since, usualRate }: TrafficDeviation,
   now: number,
 ): Degradation {
   const measured = sliced.recent
@@ -152,6 +156,7 @@ export function explainTraffic(
     levels: { now: rate, usual: usualRate },
     affected: 0,
     operations: 0,
+    isEarly,
   }
 }
 
@@ -186,9 +191,10 @@ export function sparedIn(
 function scopeOf(
   rows: readonly JudgedRow[],
   labels: readonly ScopeLabel[],
-  measure: Measure,
-  { fromBucket, usual }: Criterion,
+  { deviation, measure }: SliceDeviation,
+  series: Series,
 ): Scope | undefined {
+  const { fromBucket, usual } = deviation.criterion
   const all = proportionIn(rows, measure, fromBucket)
   const usualShare = shareOf(usual)
   let best: Scope | undefined
@@ -202,8 +208,10 @@ function scopeOf(
       const excessOutside = Math.max(0, outside.bad - outside.total * usualShare)
       if (excess < (excess + excessOutside) * EXCESS_SHARE_MIN) continue
       // A value with most of the traffic has most of any excess. The rest must be much better off.
-      if (shareOf(outside) - usualShare > (shareOf(inside) - usualShare) / 3) continue
-      const contrast = evidenceOfRise(inside, outside)
+      const peers = proportionIn(peersOf(rows, { label, value }, series), measure, fromBucket)
+      if (peers.total === 0) continue
+      if (shareOf(peers) - usualShare > (shareOf(inside) - usualShare) / 3) continue
+      const contrast = evidenceOfRise(inside, peers)
       if (contrast <= clearest) continue
       best = { label, value }
       clearest = contrast * CLEARER_FACTOR
@@ -212,16 +220,34 @@ function scopeOf(
   return best
 }
 
-/** The slice that showed the deviation is the scope, unless the rest is nearly as bad. */
+/**
+ * The slice that showed the deviation is the scope, unless the rest is nearly as bad, or is only
+ * other work.
+ */
 function scopeOfSlice(
   rows: readonly JudgedRow[],
   { deviation, measure, scope }: SliceDeviation,
+  series: Series,
 ): Scope | undefined {
   if (scope === undefined) return undefined
-  const others = rows.filter(({ labels }) => labels[scope.label] !== scope.value)
+  const others = peersOf(rows, scope, series)
+  const own = rowsIn(rows, scope)
+  if (others.length === 0 && own.length < rows.length) return sharedScope(own, rows)
   const outside = proportionIn(others, measure, deviation.criterion.fromBucket)
   const usualShare = shareOf(deviation.criterion.usual)
   return shareOf(outside) - usualShare > (deviation.share - usualShare) / 3 ? undefined : scope
+}
+
+/** Returns the caller or the service that these rows have in common, and no other row has. */
+function sharedScope(own: readonly JudgedRow[], all: readonly JudgedRow[]): Scope | undefined {
+  return (['caller', 'service'] as const)
+    .flatMap((label) => {
+      const value = own[0]?.labels[label]
+      return value === undefined ? [] : { label, value }
+    })
+    .find(
+      (scope) => rowsIn(own, scope).length === own.length && rowsIn(all, scope).length < all.length,
+    )
 }
 
 function contributionsOf(
@@ -289,6 +315,11 @@ function isNested(rows: readonly JudgedRow[], past: Slice): boolean | undefined 
     return baseline && meanIn(rows, measure) - baseline.mean
   })
   return total === undefined || own === undefined ? undefined : own < total / 2
+}
+
+/** A request whose client has left has no error, so those of its row belong to other requests. */
+function hasNoError(measure: Measure, { series }: SlicedSeries): boolean {
+  return isSized(measure) || (measure.name === 'abandoned' && series.kind === 'route')
 }
 
 function commonestError(

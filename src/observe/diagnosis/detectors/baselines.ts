@@ -20,6 +20,8 @@ export interface Baseline {
   learn(rows: readonly JudgedRow[], wasSuspected?: boolean): void
   /** Returns no criteria until enough is known. */
   criteria(): readonly Criterion[]
+  /** Says which operations count as severe harm, if the measure has any and enough is known. */
+  severeCriterion(): Criterion | undefined
   /** The usual share, or the median of a distribution. */
   readonly typical: number
   /** The usual share, or the mean of a distribution. */
@@ -130,6 +132,11 @@ class ShareBaseline implements Baseline {
     return [shareCriterion(this.#measure, { bad: this.#bad, total: this.#total })]
   }
 
+  severeCriterion(): Criterion | undefined {
+    const [criterion] = this.#measure.badSeconds ? this.criteria() : NO_CRITERIA
+    return criterion?.isAssumed ? undefined : criterion
+  }
+
   save(): number[] {
     return [this.#intervals, this.#total, this.#bad]
   }
@@ -146,6 +153,7 @@ class SizeBaseline implements Baseline {
   /** For each criterion, the moving share of intervals that met it although nothing was wrong. */
   readonly #noise: number[]
   #criteria: readonly Criterion[] | undefined
+  #severeCriterion: Criterion | undefined
   #median: number | undefined
 
   constructor(measure: SizeMeasure, saved: readonly number[]) {
@@ -192,6 +200,7 @@ class SizeBaseline implements Baseline {
       this.#intervals % FADE_INTERVALS === 0
     ) {
       this.#criteria = undefined
+      this.#severeCriterion = undefined
       this.#median = undefined
     }
   }
@@ -202,22 +211,31 @@ class SizeBaseline implements Baseline {
     return this.#criteria
   }
 
+  severeCriterion(): Criterion | undefined {
+    const { severeShift } = this.#measure
+    if (severeShift === undefined || this.criteria().length === 0) return undefined
+    this.#severeCriterion ??= this.#criterionOf(severeShift, this.#noise[0])
+    return this.#severeCriterion
+  }
+
   /** Returns the criteria for what has been learned, however little that is. */
   presentCriteria(): readonly Criterion[] {
-    return this.#measure.shifts.map((shift, index) => {
-      const fromBucket = shiftedBucket(this.#quantile(shift.quantile), shift)
-      const beyond = this.#weights.slice(Math.max(0, fromBucket - this.#firstBucket))
-      const bad = beyond.reduce((sum, weight) => sum + weight, 0)
-      const usual = { bad, total: this.#total }
-      // A distribution with two peaks may have nearly half of its weight beyond the threshold.
-      const shareMin = Math.max(1 - shift.quantile, Math.min(2 * shareOf(usual), 0.8))
-      return { fromBucket, usual, shareMin, noisyShare: this.#noise[index] ?? 0 }
-    })
+    return this.#measure.shifts.map((shift, index) => this.#criterionOf(shift, this.#noise[index]))
   }
 
   save(): number[] {
     const weights = this.#weights.map((weight) => Math.round(weight * 100) / 100)
     return [this.#intervals, this.#sum, this.#firstBucket, ...this.#noise, ...weights]
+  }
+
+  #criterionOf(shift: Shift, noisyShare = 0): Criterion {
+    const fromBucket = shiftedBucket(this.#quantile(shift.quantile), shift)
+    const beyond = this.#weights.slice(Math.max(0, fromBucket - this.#firstBucket))
+    const bad = beyond.reduce((sum, weight) => sum + weight, 0)
+    const usual = { bad, total: this.#total }
+    // A distribution with two peaks may have nearly half of its weight beyond the threshold.
+    const shareMin = Math.max(1 - shift.quantile, Math.min(2 * shareOf(usual), 0.8))
+    return { fromBucket, usual, shareMin, noisyShare }
   }
 
   #learnNoise(rows: readonly JudgedRow[], criteria: readonly Criterion[]): void {

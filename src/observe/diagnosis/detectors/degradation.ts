@@ -1,5 +1,6 @@
 /** What the detectors found about one measure of one series, with its explanation. */
 
+import { identityOf } from '../../../core/base/index.ts'
 import { type Harm, remedyForError } from '../../../core/telemetry/index.ts'
 import {
   readQueueRefusal,
@@ -7,6 +8,7 @@ import {
   type WorkChange,
   type WorkLabels,
 } from '../../../core/wire/index.ts'
+import { TIMED_OUT } from '../accounts/children.ts'
 import { endedLineOf } from '../accounts/entries.ts'
 import { isOverrun } from '../accounts/load.ts'
 import { type Loop, loopIn } from '../accounts/loops.ts'
@@ -18,7 +20,9 @@ import { isRequester, type Scope, type Series } from './slices.ts'
 import type { TrafficDeviation } from './traffic.ts'
 
 const DOMINANT_SHARE = 0.6
-export const TIMED_OUT = /time.?out|timed out|deadline/i
+
+/** These kinds of work wait for the node's storage. Its operations have no `caller`. */
+export const STORED: ReadonlySet<string> = new Set(['storage', 'message', 'lock', 'run'])
 
 export type Symptom = MeasureName | TrafficDeviation['direction']
 
@@ -55,7 +59,7 @@ export interface Degradation {
   readonly symptom: Symptom
   /** The start of the first affected interval, in Unix seconds. */
   readonly since: number
-  /** For how long the detectors have been reporting it. */
+  /** For how long the detectors have been reporting it, without the time in which it was early. */
   readonly knownSeconds?: number
   /** The ends of the latest affected intervals, in Unix seconds. */
   readonly seenAt: readonly number[]
@@ -93,6 +97,10 @@ export interface Degradation {
   readonly wasHarmful?: boolean | undefined
   /** Whether the only evidence so far is a streak of failures. */
   readonly isStreak?: boolean | undefined
+  /** Whether it is known only for its severity so far, so that a milder cause may be unknown. */
+  readonly isEarly?: boolean | undefined
+  /** Whether it was early when it was first reported. */
+  readonly wasEarly?: boolean
   /** The most frequent error of the affected operations. */
   readonly error?: string | undefined
   readonly hasOtherErrors?: boolean | undefined
@@ -108,6 +116,8 @@ export interface Degradation {
   readonly isMinor?: boolean
   /** Whether it differs only from its siblings, and not from its own past. */
   readonly isStanding?: boolean
+  /** Whether the fabric has several services, so that sentences must say which one is meant. */
+  readonly namesService?: boolean | undefined
   readonly change?: WorkChange | undefined
   /** Further changes that fit, but are less specific. */
   readonly otherChanges?: readonly WorkChange[]
@@ -199,8 +209,8 @@ export function loopOf(degradation: Degradation): Loop | undefined {
 
 /** Returns the degraded operation. For open work, that is the operation with which it would end. */
 export function endedWorkOf({ reading, series }: Degradation): Series {
-  const { kind, name, operation } = endedLineOf({ ...series, part: reading?.labels.reason })
-  return { kind, name, operation }
+  const { operation } = endedLineOf({ ...series, part: reading?.labels.reason })
+  return { ...identityOf(series), operation }
 }
 
 /** Returns how much of the excess each value of a label accounts for. */
@@ -224,6 +234,17 @@ export function affectedValues(
     .filter(([, weight]) => weight >= largest / 20)
     .sort(([, a], [, b]) => b - a)
     .map(([value]) => value)
+}
+
+/** Returns the one service whose work is affected, if there is one and the rows can tell. */
+export function soleServiceOf(degradation: Degradation): string | undefined {
+  const { kind, service } = degradation.series
+  // The other kinds are recorded by a node that may belong to any service.
+  if (kind !== 'call' && kind !== 'dependency') return service
+  // A call that never ran was recorded where it was made.
+  if (affectedValues(degradation, 'node').length === 0) return undefined
+  const [only, ...others] = affectedValues(degradation, 'service')
+  return others.length === 0 ? only : undefined
 }
 
 /** Returns the value of a label that alone accounts for most of the excess, if one does. */

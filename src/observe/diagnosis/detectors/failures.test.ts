@@ -142,3 +142,26 @@ it('keeps warning of a delay that wavers around the limit of a warning', () => {
   })
   expect(seen).toEqual(['warning', 'warning', 'warning', 'info'])
 })
+
+it.each([
+  [100, false],
+  [20, true],
+])('points at a host that answers %i of 100 with 503, and offers to accept: %s', (bad, offers) => {
+  const tax = (cell: WorkCell) => [row('dependency', 'tax.test', cell)]
+  const bench = afterHealthyMinute(tax(timed(100, 9)))
+  bench.run(6, tax(failing(bad, 'HTTP 503')))
+  const remedy = bench.roots()[0]?.finding.remedy
+  expect(remedy).toMatch(/^The server tax\.test, or a proxy before it, reports a fault/)
+  expect(remedy?.includes('the usual level')).toBe(offers)
+})
+
+it('does not name consumers by their internal id', () => {
+  const mails = (cell: WorkCell) => [
+    row('message', 'mails', cell, { operation: 'handle', program: 'consumer_*' }),
+  ]
+  const bench = afterHealthyMinute(mails(timed(100, 9)))
+  bench.run(6, mails(failing(100)))
+  const { evidence = [], summary } = bench.roots()[0]?.finding ?? {}
+  expect(summary).toMatch(/^100 % of messages of queue 'mails' fail/)
+  expect(evidence.join()).not.toContain('consumer_')
+})

@@ -47,6 +47,8 @@ export const TABLE_AMOUNTS_MIN: ReadonlyMap<string | undefined, number> = new Ma
 ])
 /** A reading before the growth speaks for a release as much as this many good operations. */
 const FLAT_READING_WEIGHT = 2
+/** A caller with less of the open work may have it by chance. */
+const CALLER_SHARE_MIN = 0.1
 /** A wait is noticed at most this long after it began. */
 const NOTICED_SECONDS = 60
 
@@ -92,7 +94,12 @@ export function judgedLevels(
     const earlier_level = allWaits
       .filter(({ cell }) => (cell.oldest_ms ?? 0) > age_ms + 1000 * NOTICED_SECONDS)
       .reduce((sum, { cell }) => sum + (cell.level ?? 0), 0)
-    return [withCell(largest, { amount, age_ms, turnover_ms, earlier_level })]
+    const judged = withCell(largest, { amount, age_ms, turnover_ms, earlier_level })
+    const callers = [...Map.groupBy(waits, ({ labels }) => labels.caller)].flatMap(
+      ([caller, own]) =>
+        caller && (added(own, 'level').cell.level ?? 0) >= CALLER_SHARE_MIN * amount ? caller : [],
+    )
+    return [callers.length === 0 ? judged : { ...judged, callers }]
   }
   const all = added(rows, rows.some(({ cell }) => cell.oldest_ms) ? 'oldest_ms' : 'level')
   const { level = 0, limit, oldest_ms } = all.cell

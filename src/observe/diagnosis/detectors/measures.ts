@@ -1,12 +1,14 @@
 /** What the detectors measure, and how large and how long an effect must be to matter. */
 
-import { bucketOf, countOf } from '../../../core/telemetry/index.ts'
+import { bucketOf, countOf, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import type { Durations, LossReason, WorkCell, WorkLabels } from '../../../core/wire/index.ts'
 import type { Proportion } from '../accounts/significance.ts'
 
 export interface JudgedCell extends WorkCell {
   /** How many of these cache reads had to load their value. */
   readonly loads?: number
+  /** One bit for each second of the interval in which an operation has failed, if that is known. */
+  readonly failed_seconds?: number
   /** These five are the ways in which a level can be judged. levels.ts chooses among them. */
   readonly amount?: number
   readonly megabytes?: number
@@ -22,6 +24,8 @@ export interface JudgedCell extends WorkCell {
 export interface JudgedRow {
   readonly labels: WorkLabels
   readonly cell: JudgedCell
+  /** For open work, the callers that have a large part of it. */
+  readonly callers?: readonly string[]
 }
 
 export type MeasureName =
@@ -57,12 +61,16 @@ export interface ShareMeasure extends MeasureBase {
   readonly riseMin: number
   /** Whether any such operation is one too many, whatever happened in the past. */
   readonly isNeverUsual?: boolean
+  /** Set if each such operation is severe harm. It returns one bit for each second with one. */
+  badSeconds?(cell: JudgedCell): number
 }
 
 /** A measure with a distribution: a duration in milliseconds, or a size in bytes. */
 export interface SizeMeasure extends MeasureBase {
   histogram(cell: JudgedCell): Durations | undefined
   readonly shifts: readonly Shift[]
+  /** An operation beyond this counts as severe harm. See severe-harm.ts. */
+  readonly severeShift?: Shift
 }
 
 /** A quantile must grow by a factor, and by an absolute amount. The first one is the median. */
@@ -138,6 +146,7 @@ export const FAILURES: ShareMeasure = {
   ...COUNTED,
   name: 'failures',
   bad: (cell) => cell.failures ?? 0,
+  badSeconds: (cell) => cell.failed_seconds ?? 0,
   total: (cell) => cell.count,
 }
 export const TIME: SizeMeasure = {
@@ -145,6 +154,7 @@ export const TIME: SizeMeasure = {
   name: 'time',
   histogram: (cell) => cell.total,
   shifts: TIME_SHIFTS,
+  severeShift: { quantile: 0.5, factor: 2.5, riseMin: 200 },
 }
 export const OWN_TIME: SizeMeasure = {
   ...TIME,
@@ -232,6 +242,15 @@ export function proportionIn(
     }
   }
   return { bad, total: Math.max(bad, total) }
+}
+
+/** Counts the seconds of one interval in which any of its rows is known to have a bad operation. */
+export function badSecondsIn(rows: readonly JudgedRow[], measure: Measure): number {
+  if (isSized(measure)) return 0
+  const bits = rows.reduce((all, { cell }) => all | (measure.badSeconds?.(cell) ?? 0), 0)
+  let seconds = 0
+  for (let second = 0; second < WORK_INTERVAL_SECONDS; second++) seconds += (bits >> second) & 1
+  return seconds
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Gives a degradation its code, and says what the operator should do and look at next. */
 
+import { identityOf } from '../../../core/base/index.ts'
 import {
   FIRST_LOOK,
   type Finding,
@@ -32,6 +33,8 @@ interface Advice {
 
 export const ACCEPT =
   'If this is intended, acknowledge the problem, and it becomes the usual level.'
+/** The doctor does not offer to accept an outage as the usual level. */
+const INTENDED_FAILURES_MAX = 0.5
 const acceptable = (code: DegradationCode, remedy: string): Advice => ({
   code,
   remedy: `${remedy} ${ACCEPT}`,
@@ -176,10 +179,19 @@ export function adviceFor(degradation: Degradation): Advice {
   const { error, series, symptom } = degradation
   if (blockingCommandOf(degradation) !== undefined) return BLOCKED
   const remedy = symptom === 'failures' ? remedyForError(error) : undefined
-  if (remedy === undefined && !isTurnedAway(degradation)) return adviceForSymptom(degradation)
   const code = 'work_failing'
-  const advice = remedy ?? NO_LEAD
-  return series.kind === 'dependency' ? acceptable(code, advice) : { code, remedy: advice }
+  const isOfServer = series.kind === 'dependency'
+  const isPlainFailure = isOfServer && symptom === 'failures' && series.operation === undefined
+  if (remedy === undefined && !isTurnedAway(degradation) && !isPlainFailure)
+    return adviceForSymptom(degradation)
+  const advice = remedy ?? (isOfServer ? remedyForServer(series.name, error) : NO_LEAD)
+  const mayBeIntended = isOfServer && degradation.levels.now <= INTENDED_FAILURES_MAX
+  return mayBeIntended ? acceptable(code, advice) : { code, remedy: advice }
+}
+
+function remedyForServer(name: string, error = ''): string {
+  if (!/^HTTP 5\d\d\b/.test(error)) return NO_LEAD
+  return `The server ${name}, or a proxy before it, reports a fault of its own. Check its health and its log, or ask its operator. ${FIRST_LOOK}`
 }
 
 function adviceForSymptom({
@@ -207,12 +219,11 @@ function adviceForSymptom({
 
 /** Returns the measurements that show a degradation, split by the label that explains most. */
 export function evidenceWork(degradation: Degradation): ProblemWork {
-  const { kind, name, operation } = degradation.series
+  const { operation } = degradation.series
   const delayMs = delayMsOf(degradation)
   const harm = lostSecondsOf(degradation)
   return {
-    kind,
-    name,
+    ...identityOf(degradation.series),
     ...(operation && { operation }),
     by: splitOf(degradation),
     ...(delayMs && { delay_ms: Math.max(0, Math.round(delayMs)) }),

@@ -1,7 +1,7 @@
 /** Directs the advice to the one node, release or sender that is bad while its peers are not. */
 import { withoutDoubt } from '../../../core/telemetry/index.ts'
 import { type Degradation, effectOf } from './degradation.ts'
-import { isRequester } from './slices.ts'
+import { isAskedFor, isRequester } from './slices.ts'
 import { callerText } from './wording.ts'
 
 /** The others count as unaffected if their level is at most this share of the bad one. */
@@ -20,8 +20,10 @@ function oddOneOutText(degradation: Degradation): string | undefined {
   if (scope === undefined || reading !== undefined || !isBad || !isOdd) return undefined
   const { label, value } = scope
   const isDependency = series.kind === 'dependency'
+  if (label === 'service' && !isAskedFor(series))
+    return `Other services are not affected, so look at what differs in ${value}.`
   if (isRequester(label, series)) {
-    const sender = label === 'caller' ? callerText(value) : `${label} '${value}'`
+    const sender = label === 'caller' ? callerText(value, degradation) : `${label} '${value}'`
     return `Other senders are not affected, so look at what ${sender} ${isDependency ? `asks of ${series.name}` : 'sends'}.`
   }
   // The advice to undo the change already points at it.

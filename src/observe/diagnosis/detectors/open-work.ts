@@ -86,12 +86,22 @@ export function explainOpenWork(
     (flood !== undefined && !hasOthers && !keepsGrowing(readings))
   return {
     ...one,
-    ...describedByPast(related(ENDS[series.kind])?.recent ?? [], since),
+    ...describedByPast(ofCallers(related(ENDS[series.kind])?.recent ?? [], reading), since),
     isMinor: isBatch || (reading?.cell.level ?? 0) < OPEN_MIN,
     flood,
     ignoredSignal: ignored?.labels.reason,
     signalSenders: formerSenders(one, related('signal')?.recent ?? []),
   }
+}
+
+/** Leaves out the callers whose work still ends, unless none of the others has a past. */
+function ofCallers(
+  ended: readonly IntervalRows[],
+  reading: JudgedRow | undefined,
+): readonly IntervalRows[] {
+  const isStuck = ({ labels }: JudgedRow) => reading?.callers?.includes(labels.caller ?? '')
+  const own = ended.map((one) => ({ ...one, rows: one.rows.filter(isStuck) }))
+  return own.some(({ rows }) => rows.length > 0) ? own : ended
 }
 
 function formerSenders(

@@ -6,6 +6,8 @@
  * the window-limited generalised likelihood ratio test (Willsky and Jones 1976, Lai 1995). It
  * counts operations rather than seconds, so rare work is judged by the same rule as frequent work.
  * A run that ends without a deviation was noise, and is learned.
+ *
+ * Severe harm (severe-harm.ts) is an *early* deviation until it has passed that test too.
  */
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
@@ -18,6 +20,7 @@ import {
 import { type Baseline, createBaseline } from './baselines.ts'
 import { type Streak, streakIn } from './failure-streak.ts'
 import {
+  badSecondsIn,
   type Criterion,
   FAILURES,
   isSized,
@@ -26,6 +29,7 @@ import {
   meanBucketIn,
   proportionIn,
 } from './measures.ts'
+import { isHit, severeHarmIn, type Volume } from './severe-harm.ts'
 
 /** The rows of one series in one interval. */
 export interface IntervalRows {
@@ -53,6 +57,8 @@ export interface Deviation {
   readonly share: number
   /** Set while the only evidence is a streak of failures. */
   readonly isStreak?: boolean
+  /** Set while it is known only for its severity, so that milder causes may still be unknown. */
+  readonly isEarly?: boolean
 }
 
 /** A run keeps this many intervals with work. */
@@ -81,6 +87,7 @@ export class OwnPastDetector {
   #run: IntervalRows[] = []
   #deviation: Deviation | undefined
   #streak: Streak | undefined
+  #beforeRun: Volume | undefined
 
   constructor(measure: Measure, saved?: readonly number[]) {
     this.measure = measure
@@ -110,17 +117,25 @@ export class OwnPastDetector {
     return this.#run.length > 0
   }
 
-  /** @param mayLearn False while this measure is a problem anywhere in the subject. */
-  observe(interval: IntervalRows, conditions: Conditions, mayLearn: boolean): void {
+  /**
+   * @param mayLearn False while this measure is a problem anywhere in the subject.
+   * @param previous The slice's previous interval with work.
+   */
+  observe(
+    interval: IntervalRows,
+    conditions: Conditions,
+    mayLearn: boolean,
+    previous?: Volume,
+  ): void {
     const criteria = this.#baseline.criteria()
     const { total } = proportionIn(interval.rows, this.measure, 0)
     if (total === 0) return
-    const isRaised = this.#isRaised(interval, criteria)
+    const isRaised = this.#isRaised(interval, criteria) || this.#isHit(interval)
     if (!isRaised && this.#run.length === 0) {
       if (mayLearn) this.#baseline.learn(interval.rows)
       return
     }
-    this.#run.push(interval)
+    if (this.#run.push(interval) === 1) this.#beforeRun = previous
     const oldest = this.#run.length > RUN_MAX ? this.#run.shift() : undefined
     if (conditions.judgesStreaks && this.measure === FAILURES)
       this.#streak = this.#latestStreak(conditions)
@@ -131,9 +146,11 @@ export class OwnPastDetector {
     if (oldest !== undefined && mayLearn) this.#baseline.learn(oldest.rows, true)
     if (isRaised)
       this.#deviation =
-        this.#strongestDeviation(criteria, conditions) ?? this.#deviationOfStreak(criteria)
+        this.#strongestDeviation(criteria, conditions) ??
+        this.#earlyDeviation(criteria, conditions) ??
+        this.#deviationOfStreak(criteria)
     else if (criteria.every((criterion) => this.#wasNoise(criterion))) {
-      if (mayLearn) for (const { rows } of this.#run) this.#baseline.learn(rows, true)
+      if (mayLearn) this.#learnAsNoise()
       this.#end()
     }
   }
@@ -154,6 +171,14 @@ export class OwnPastDetector {
     if (now - last.at >= PAUSES_MAX * pause) this.#end()
   }
 
+  /** Ends the deviation, and keeps the intervals from this time on as evidence of the next. */
+  restartAt(since: number): void {
+    const run = this.#run.filter(({ at }) => at >= since)
+    this.#end()
+    this.#run = run
+    this.#beforeRun &&= { ...this.#beforeRun, at: since - WORK_INTERVAL_SECONDS }
+  }
+
   /** Takes the present level as the usual one. */
   accept(): void {
     if (this.#run.length === 0) return
@@ -172,6 +197,17 @@ export class OwnPastDetector {
     return false
   }
 
+  #isHit({ rows }: IntervalRows): boolean {
+    const severe = this.#baseline.severeCriterion()
+    return (
+      severe !== undefined && isHit(proportionIn(rows, this.measure, severe.fromBucket), severe)
+    )
+  }
+
+  #learnAsNoise(): void {
+    for (const { rows } of this.#run) this.#baseline.learn(rows, true)
+  }
+
   #end(): void {
     this.#run = []
     this.#deviation = undefined
@@ -180,18 +216,43 @@ export class OwnPastDetector {
 
   /** Ends the deviation if the work has recovered, or continues it on better evidence. */
   #review(deviation: Deviation, criteria: readonly Criterion[], conditions: Conditions): void {
-    const { criterion, isStreak, share, since } = deviation
+    const { criterion, isEarly, isStreak, share, since } = deviation
     const counts = this.#counted(criterion)
     // A streak rests on few failures, so a few successes end it.
     const isCalm = isStreak && counts.slice(0, CALM_INTERVALS).every(({ bad }) => bad === 0)
     const isOver = isCalm || this.#hasRecovered(counts, criterion, share, CALM_INTERVALS)
-    if (!isOver && !isStreak) return
+    if (!isOver && !isStreak && !isEarly) return
     // Work that has become less slow may still meet a criterion with a lower threshold.
     const latest = this.#run.slice(-CALM_INTERVALS)
     const met = criteria.filter((one) => latest.every((each) => this.#isRaised(each, [one])))
     const successor = this.#strongestDeviation(met, conditions)
     if (successor !== undefined) this.#deviation = { ...successor, since }
-    else if (isOver) this.#end()
+    else if (isOver) {
+      // Work that has such hiccups now and then must not raise an alarm with each of them.
+      if (isEarly) this.#learnAsNoise()
+      this.#end()
+    }
+  }
+
+  #earlyDeviation(
+    [criterion]: readonly Criterion[],
+    conditions: Conditions,
+  ): Deviation | undefined {
+    const severe = this.#baseline.severeCriterion()
+    const calm = this.#beforeRun
+    if (criterion === undefined || severe === undefined || calm === undefined) return undefined
+    if (isSized(this.measure) && this.#isCold(conditions)) return undefined
+    const run = this.#run.map(({ at, rows }) => ({
+      at,
+      ...proportionIn(rows, this.measure, severe.fromBucket),
+      badSeconds: badSecondsIn(rows, this.measure),
+    }))
+    const harm = severeHarmIn(run, calm, severe, conditions.evidenceNeeded)
+    return harm && { ...harm, criterion, isEarly: true }
+  }
+
+  #isCold({ startedAt }: Conditions): boolean {
+    return (this.#run[0]?.at ?? 0) <= startedAt + COLD_SECONDS
   }
 
   #latestStreak({ isInBatches }: Conditions): Streak | undefined {
@@ -220,7 +281,7 @@ export class OwnPastDetector {
     conditions: Conditions,
   ): Deviation | undefined {
     const { intervalsMin, intervalsMinWhenCold } = this.measure
-    const isCold = (this.#run[0]?.at ?? 0) <= conditions.startedAt + COLD_SECONDS
+    const isCold = this.#isCold(conditions)
     const needed = isCold ? intervalsMinWhenCold : intervalsMin
     if (this.#run.length < needed || (isCold && this.#isWarmingUp())) return undefined
     return criteria

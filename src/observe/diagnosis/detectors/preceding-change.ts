@@ -84,9 +84,10 @@ export function precedingChanges(
   )
   // The rows of connections have the program as their name, and not as a label.
   const touchesOwn = (change: WorkChange, labels: WorkLabels): boolean =>
-    touches(change, isConnection ? { ...labels, program: series.name } : labels) ||
-    (symptom === 'refused' && bringsNewVersion(change, degradation)) ||
-    (isAbsent && replaces(change, labels, hasLeft))
+    (isOfSameService(change, labels) || isCallersChoice(degradation)) &&
+    (touches(change, isConnection ? { ...labels, program: series.name } : labels) ||
+      (isAbsent && isOfSameService(change, labels) && replaces(change, labels, hasLeft)) ||
+      (symptom === 'refused' && bringsNewVersion(change, degradation)))
   const ofKind = (kind: WorkChange['kind']): WorkChange[] =>
     fitting(
       degradation,
@@ -95,10 +96,13 @@ export function precedingChanges(
     )
   // A new version of a caller may call more often, not at all, or with other arguments.
   const versions = recent.filter((change) => change.kind === 'version' && !own.includes(change))
+  const touchesOwnCaller = (change: WorkChange, labels: WorkLabels): boolean =>
+    (isOfSameService(change, labels) || isCallersChoice(degradation)) &&
+    touchesCaller(change, labels)
   return [
     ...ofKind('version'),
     ...ofKind('setting'),
-    ...fitting(degradation, versions, touchesCaller),
+    ...fitting(degradation, versions, touchesOwnCaller),
     ...ofKind('release'),
     ...ofKind('action'),
     ...ofKind('start'),
@@ -129,7 +133,23 @@ export function harmlessRollouts(
 }
 
 function rolloutOf({ labels }: WorkChange): string {
-  return `${labels.program} ${labels.release}`
+  return `${labels.program} ${labels.release}${labels.service === undefined ? '' : ` ${labels.service}`}`
+}
+
+/** The node with a queue records its handlers, so its service says nothing about theirs. */
+function isOfSameService({ labels: { service } }: WorkChange, labels: WorkLabels): boolean {
+  const isUnknown = service === undefined || labels.service === undefined
+  return isUnknown || service === labels.service || labels.operation === 'handle'
+}
+
+/**
+ * Whether the fault is in what a caller asks for, so that a change of the caller's service may
+ * explain it. That is so for the amount of work, for calls that never ran, and if the other
+ * callers get the same work done well.
+ */
+function isCallersChoice({ scope, symptom }: Degradation): boolean {
+  const isOfOneCaller = ['caller', 'entry', 'program'].includes(scope?.label ?? '')
+  return isOfOneCaller || ['surged', 'stopped', 'refused', 'abandoned'].includes(symptom)
 }
 
 /** A new node reports the functions that it registers, also in the version that they always had. */
@@ -163,7 +183,7 @@ function wasHarmless(rollout: readonly WorkChange[], { spared }: Degradation): b
     rollout.some((step) =>
       labels.release === undefined
         ? at >= step.at && touches(step, labels)
-        : labels.release === step.labels.release,
+        : labels.release === step.labels.release && isOfSameService(step, labels),
     ),
   )
   // Rare work has few operations to show, but its usual level may come from this release alone.

@@ -23,6 +23,7 @@ import {
 import type { IntervalRows } from './own-past.ts'
 import { type FabricPast, harmlessRollouts, precedingChanges } from './preceding-change.ts'
 import { isPrivateTopic } from './private-topics.ts'
+import { relapseIn } from './relapse.ts'
 import { type Outlier, outliersIn } from './siblings.ts'
 import { type SavedSlices, type SeriesConditions, SlicedSeries } from './sliced-series.ts'
 import { isReconnecting, isRequester, type Series, type Slice } from './slices.ts'
@@ -32,8 +33,10 @@ import { BURST_INTERVALS_MAX, idlePast } from './traffic.ts'
 export interface Episode {
   readonly symptom: Symptom
   readonly since: number
-  /** When the detectors first reported it. */
+  /** When the detectors first reported it, other than early. */
   readonly foundAt?: number | undefined
+  /** When they first reported it as severe harm, if that was earlier. */
+  readonly earlyAt?: number | undefined
   readonly until?: number | undefined
   readonly change?: WorkChange | undefined
   /** The deploys that are not to blame. The intervals that show this are soon forgotten. */
@@ -72,11 +75,12 @@ const YOUNG_INTERVALS = 30
 const COMPARISON_INTERVALS = 30
 /** A series is new if it appears after the fabric has been watched for this many intervals. */
 const SETTLED_INTERVALS = 6
-const NESTED_DELAY_SECONDS = 50
 /** Open work that appears for the first time is given this many empty readings as its past. */
 const IDLE_READINGS = 6
 /** Work that has lasted less than this may be the session of one user. */
 const SESSION_INTERVALS = 360
+/** Symptoms that begin within this time of each other come of one fault. */
+const SAME_ONSET_SECONDS = 3 * WORK_INTERVAL_SECONDS
 const NONE: readonly never[] = []
 /** The measures that are reported, frozen and accepted as a part of another. */
 const COMPANIONS: Partial<Record<Symptom, readonly Symptom[]>> = {
@@ -178,6 +182,7 @@ export class SeriesWatch {
       sliced.observe(earlier, { ...conditions, isRepeated: true }, this.#frozen)
     this.#inherited = NONE
     sliced.observe(interval, conditions, this.#frozen)
+    this.#endReplacedFault()
     if (interval.rows.some(({ cell }) => (cell.fullness ?? 1) < RELIEVED_SHARE))
       this.#accepted = this.#accepted.filter((one) => one !== 'full')
     if (interval.rows[0]?.cell.level) this.lastOpenAt = interval.at
@@ -252,6 +257,24 @@ export class SeriesWatch {
     erased.eraseIn([this.#sliced.recent, this.#inherited, this.#found])
   }
 
+  /**
+   * Ends the symptoms of a fault if the latest failures are those of another. The detectors then
+   * find that one as usual, so it gets its own onset, change and account.
+   */
+  #endReplacedFault(): void {
+    const onset = this.#open.get('failures')?.since
+    if (onset === undefined) return
+    const episode = this.#sliced.recent.filter(({ at }) => at >= onset)
+    const since = relapseIn(episode, this.#sliced.whole.traffic.isEven)
+    if (since === undefined) return
+    this.#outliers = NONE
+    for (const detector of this.#sliced.slices.flatMap(({ detectors }) => detectors)) {
+      const began = detector.deviation?.since ?? Number.POSITIVE_INFINITY
+      if (detector.measure === FAILURES || Math.abs(began - onset) <= SAME_ONSET_SECONDS)
+        detector.restartAt(since)
+    }
+  }
+
   /** Adds what only the subject's other series know. */
   #inSubject(found: readonly Degradation[], related: SeriesOfSubject): readonly Degradation[] {
     const { kind, name, operation } = this.series
@@ -301,9 +324,10 @@ export class SeriesWatch {
         deviations.push({ measure, deviation, scope, past: undefined })
     }
     const found = new Map<Symptom, Degradation>()
-    for (const inSlice of deviations)
-      if (!found.has(inSlice.measure.name))
-        found.set(inSlice.measure.name, explainDeviation(sliced, inSlice))
+    for (const [name, alike] of Map.groupBy(deviations, ({ measure }) => measure.name)) {
+      const clearest = alike.find(({ deviation }) => !deviation.isEarly) ?? alike[0]
+      found.set(name, explainDeviation(sliced, clearest as SliceDeviation))
+    }
     for (const one of this.#explainedTraffic(traffic, at, conditions)) found.set(one.symptom, one)
     if (found.has('time')) found.delete('own_time')
     if (found.has('no_subscriber') || this.#accepted.includes('unheard')) found.delete('unheard')
@@ -347,7 +371,9 @@ export class SeriesWatch {
   ): Degradation[] {
     const { whole } = this.#sliced
     return [...Map.groupBy(slices, ({ traffic }) => traffic.deviation?.direction).values()].flatMap(
-      (alike) => {
+      (all) => {
+        const lasting = all.filter(({ traffic }) => !traffic.deviation?.isEarly)
+        const alike = lasting.length > 0 ? lasting : all
         const parts = alike.filter((slice) => slice !== whole)
         const slice = parts.length !== 1 && alike.includes(whole) ? whole : (parts[0] as Slice)
         const { deviation } = slice.traffic
@@ -362,7 +388,8 @@ export class SeriesWatch {
         const isBursty = isReconnecting(this.series) ? this.hasBursts : hasBursts
         const mayBeBurst =
           isBursty && now - deviation.since <= BURST_INTERVALS_MAX * WORK_INTERVAL_SECONDS
-        const isMinor = deviation.direction === 'surged' && (hasJoined || mayBeBurst)
+        const isMinor =
+          deviation.direction === 'surged' && (hasJoined || mayBeBurst || deviation.isEarly)
         return { ...explainTraffic(this.#sliced, slice, deviation, now), isMinor }
       },
     )
@@ -382,7 +409,9 @@ export class SeriesWatch {
       const { symptom } = one
       const known = before.get(symptom)
       const since = known?.since ?? one.since
-      const foundAt = known?.foundAt ?? now
+      const foundAt = known?.foundAt ?? (one.isEarly ? undefined : now)
+      const isListedEarly = known === undefined && one.isEarly && symptom !== 'surged'
+      const earlyAt = isListedEarly ? now : known?.earlyAt
       const { flood } = one
       const healthyAt = this.#sliced.recent.findLast(({ at }) => at < since)?.at ?? since
       // What happened before the baseline began cannot explain a departure from it. But work
@@ -400,31 +429,45 @@ export class SeriesWatch {
       )
       const change = known?.change ?? fitting[0]
       const otherChanges = fitting.filter(({ summary }) => summary !== change?.summary)
-      this.#open.set(symptom, { symptom, since, foundAt, change, flood, harmless })
+      this.#open.set(symptom, { symptom, since, foundAt, earlyAt, change, flood, harmless })
       return {
         ...one,
         since,
         change,
         flood,
         otherChanges,
-        knownSeconds: now - foundAt,
+        knownSeconds: now - (foundAt ?? now),
+        wasEarly: earlyAt !== undefined,
         isNew: this.#isNew,
       }
     })
     const ended = [...before.values()]
       .filter(({ change, symptom }) => !this.#open.has(symptom) && change === undefined)
+      // Short bursts are frequent, and must not displace the scheduled jobs.
+      .filter(({ foundAt, symptom }) => symptom !== 'surged' || foundAt !== undefined)
       .map((episode) => ({ ...episode, until: now }))
     this.#past = [...this.#past, ...ended].slice(-PAST_EPISODES_MAX)
     this.#frozen = new Set(
       [...this.#open.keys()].flatMap((one) => [one, ...(COMPANIONS[one] ?? [])]),
     )
-    return tracked
+    return this.#earliestLast(tracked)
+  }
+
+  /**
+   * Of two symptoms that explain each other, the walk makes the last one the head of the problem.
+   * The order of their evidence varies, so one that was reported early keeps that place.
+   */
+  #earliestLast(found: readonly Degradation[]): Degradation[] {
+    const earlyAtOf = ({ symptom }: Degradation): number => this.#open.get(symptom)?.earlyAt ?? 0
+    const isFailing = ({ symptom }: Degradation): number => Number(symptom === 'failures')
+    const early = found
+      .filter(({ wasEarly }) => wasEarly)
+      .sort((a, b) => earlyAtOf(b) - earlyAtOf(a) || isFailing(a) - isFailing(b))
+    return [...found.filter(({ wasEarly }) => !wasEarly), ...early]
   }
 
   #isReported(degradation: Degradation, now: number): boolean {
-    const { change, isNested, since, symptom } = degradation
-    // The nested call has another owner, whose finding should arrive first.
-    if (isNested && now - since < NESTED_DELAY_SECONDS) return false
+    const { change, since, symptom } = degradation
     if (isUnacceptable(degradation) || change !== undefined) return true
     // What happened at this hour on an earlier day and passed by itself is a scheduled job, unless
     // it now lasts much longer.

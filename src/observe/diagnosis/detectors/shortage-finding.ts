@@ -3,9 +3,9 @@
 import type { Finding } from '../../../core/telemetry/index.ts'
 import { commands, type Fault, faults, subjects } from '../../../core/telemetry/index.ts'
 import { memoryText, type ResourceReading, sizeText } from '../../../core/wire/index.ts'
+import { STORED } from './degradation.ts'
 import { isMemory } from './levels.ts'
 import type { Shortage } from './limits.ts'
-import { STORED } from './node-shares.ts'
 
 export interface NodeNames {
   readonly clusterId: string

@@ -1,5 +1,5 @@
 /**
- * Detects that one node, version or program is worse than the others that do the same work, as in
+ * Detects that one node, version or program is worse than its peers (see `peers.ts`), as in
  * Envoy's outlier detection and Kayenta's canary analysis. It needs no past, so it also finds a
  * replica that has been slow from its first call on.
  */
@@ -19,8 +19,9 @@ import {
   TIME,
 } from './measures.ts'
 import type { Deviation, IntervalRows } from './own-past.ts'
+import { peersOf, siblingGroups } from './peers.ts'
 import type { SlicedSeries } from './sliced-series.ts'
-import { isRequester, rowsIn, type Scope, type ScopeLabel } from './slices.ts'
+import { isRequester, rowsIn, type Scope, type ScopeLabel, type Series } from './slices.ts'
 
 export interface Outlier extends Deviation {
   readonly measure: Measure
@@ -49,32 +50,50 @@ export function outliersIn(sliced: SlicedSeries, evidenceNeeded: number): Outlie
     const isCompared = (label: ScopeLabel): boolean =>
       sliced.varies(label) &&
       !(isSized(measure) && (label === 'entry' || isRequester(label, series)))
+    const rows = measured.flatMap((interval) => interval.rows)
+    const outliersBy = (label: ScopeLabel): Outlier[] =>
+      siblingGroups(
+        rows.filter((row) => label in row.labels),
+        label,
+      ).flatMap((group) => outlierAmong(group, { label, measure, measured, series }) ?? [])
     return LABELS.filter(isCompared)
-      .flatMap((label) => outlierBy(label, measure, measured) ?? [])
+      .flatMap(outliersBy)
       .filter(({ evidence }) => evidence > evidenceNeeded)
       .sort((a, b) => b.evidence - a.evidence)
       .slice(0, 1)
   })
 }
 
-function outlierBy(
-  label: ScopeLabel,
-  measure: Measure,
-  measured: readonly IntervalRows[],
+interface Question {
+  readonly label: ScopeLabel
+  readonly measure: Measure
+  readonly measured: readonly IntervalRows[]
+  readonly series: Series
+}
+
+function outlierAmong(
+  rows: readonly JudgedRow[],
+  { label, measure, measured, series }: Question,
 ): Outlier | undefined {
-  const rows = measured.flatMap((interval) => interval.rows).filter((row) => label in row.labels)
   const value = worstValue(rows, label, measure)
   if (value === undefined) return undefined
-  const others = rows.filter(({ labels }) => labels[label] !== value)
-  const criterion = criterionFrom(others, measure)
+  const scope = { label, value }
+  const criterion = criterionFrom(peersOf(rows, scope, series), measure)
   if (criterion === undefined) return undefined
   const { fromBucket, shareMin, usual } = criterion
-  const scope = { label, value }
+  const own = new Set(rowsIn(rows, scope))
   const seen = proportionIn(rowsIn(rows, scope), measure, fromBucket)
   if (shareOf(seen) < shareMin || seen.bad < measure.excessMin) return undefined
 
   const intervals = measured
-    .map(({ at, rows }) => ({ at, ...proportionIn(rowsIn(rows, scope), measure, fromBucket) }))
+    .map(({ at, rows }) => ({
+      at,
+      ...proportionIn(
+        rows.filter((row) => own.has(row)),
+        measure,
+        fromBucket,
+      ),
+    }))
     .filter(({ total }) => total > 0)
   const raised = intervals.filter((counts) => shareOf(counts) >= shareMin)
   const [first] = raised

@@ -1,4 +1,5 @@
 /** Divides the rows of one series among its slices, and keeps the recent rows for explanations. */
+import { callingWork, labelWithin } from '../../../core/base/index.ts'
 import { OPEN_WORK } from '../../../core/wire/index.ts'
 import {
   attemptsIn,
@@ -187,6 +188,7 @@ export class SlicedSeries {
    * operation on. A new requester inherits no times, and no slice inherits another's traffic.
    */
   #noteValue(label: ScopeLabel, value: string, at: number): void {
+    if (label === 'caller' && !this.has({ label, value })) this.#renameNameless(value, at)
     const known = this.#byLabel.get(label)
     if (known === undefined) this.#byLabel.set(label, value)
     if (known === undefined || known === value || this.slices.length >= SLICES_MAX) return
@@ -199,6 +201,21 @@ export class SlicedSeries {
     const { bytes: _bytes, ...unsized } = untimed
     const ofRequester = this.series.kind === 'call' ? unsized : untimed
     this.#add({ label, value }, at, isRequester(label, this.series) ? ofRequester : inherited)
+  }
+
+  /** In the baselines that 0.8.0 has stored, a calling route has no service. */
+  #renameNameless(caller: string, at: number): void {
+    const nameless = {
+      label: 'caller',
+      value: labelWithin(callingWork(caller).service, caller),
+    } as const
+    const known = this.#byLabel.get('caller')
+    if (known === nameless.value) this.#byLabel.set('caller', caller)
+    const slice = this.sliceOf(nameless)
+    if (slice === undefined || typeof known !== 'object') return
+    known.delete(nameless.value)
+    this.slices = this.slices.filter((one) => one !== slice)
+    this.#add({ label: 'caller', value: caller }, at, slice.save())
   }
 
   #add(scope: Scope, at: number, saved: SavedSlice): void {
@@ -235,6 +252,10 @@ export class SlicedSeries {
   #noteMeasures(cell: JudgedCell): void {
     for (const measure of MEASURES) {
       if (this.measures.includes(measure) || !occursIn(cell, measure)) continue
+      // Routes and other calls wait only for their node's event loop, which is judged as a
+      // resource.
+      const waitsForLoop = ['call', 'route'].includes(this.series.kind) && !cell.in_threads
+      if (measure.name === 'wait' && waitsForLoop) continue
       this.measures = MEASURES.filter((one) => one === measure || this.measures.includes(one))
     }
   }

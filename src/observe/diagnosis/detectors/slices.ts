@@ -2,16 +2,19 @@
  * A series is judged as a whole and in slices, one for each value of a label. Otherwise a node that
  * gets few calls could be arbitrarily slow without moving the whole.
  */
-import type { WorkKind, WorkLabels } from '../../../core/wire/index.ts'
+import { OPEN_WORK, type WorkKind, type WorkLabels } from '../../../core/wire/index.ts'
 import { spotlessPast } from './baselines.ts'
 import { isSized, type JudgedRow, MEASURES, type Measure, OWN_TIME, TIME } from './measures.ts'
 import { type Conditions, type IntervalRows, OwnPastDetector } from './own-past.ts'
+import type { Volume } from './severe-harm.ts'
 import { TrafficDetector } from './traffic.ts'
 
 /** One step of the work on one subject, such as the handling of one queue's messages. */
 export interface Series {
   readonly kind: WorkKind
   readonly name: string
+  /** Only a route has it. */
+  readonly service?: string | undefined
   readonly operation: string | undefined
   /** Open messages and runs have a series for each thing that they wait for. */
   readonly reason?: string | undefined
@@ -24,6 +27,7 @@ export const SCOPE_LABELS = [
   'node',
   'program',
   'caller',
+  'service',
   'entry',
   'key',
 ] as const satisfies readonly (keyof WorkLabels)[]
@@ -44,14 +48,22 @@ const OPERATIONS_MAX = 20_000
 
 /**
  * Whether a label names who asked for the work. Requesters may ask for different things, so one of
- * them may always be slower than another. Those who do the work should be alike.
+ * them may always be slower than another. Those who do the work should be alike, but only within
+ * one service.
  */
 export function isRequester(label: ScopeLabel, { operation }: Series): boolean {
   return (
     label === 'caller' ||
     label === 'key' ||
+    label === 'service' ||
     (label === 'program' && !DONE_BY_PROGRAM.has(operation))
   )
+}
+
+/** Whether the node that records the work only asks for it, as with a query or a send. */
+export function isAskedFor({ kind, operation }: Series): boolean {
+  const isOwnCode = operation === undefined || operation === OPEN_WORK
+  return !(DONE_BY_PROGRAM.has(operation) || (isOwnCode && (kind === 'call' || kind === 'route')))
 }
 
 /** Whether a series counts reconnections, of which a healthy program has none or a steady few. */
@@ -75,6 +87,7 @@ export class Slice {
   lastAt: number
   #intervals: number
   #operations: number
+  #latest: Volume | undefined
 
   constructor(series: Series, scope: Scope | undefined, at: number, saved: SavedSlice = {}) {
     this.scope = scope
@@ -112,12 +125,18 @@ export class Slice {
     for (const measure of measures) {
       const detector = this.detectorOf(measure) ?? this.#add(measure)
       const isTime = isSized(measure) && measure.name !== 'bytes'
-      detector.observe(isTime ? comparable : interval, conditions, !frozen.has(measure.name))
+      detector.observe(
+        isTime ? comparable : interval,
+        conditions,
+        !frozen.has(measure.name),
+        this.#latest,
+      )
     }
     this.lastAt = interval.at
     this.#intervals++
-    for (const { cell } of interval.rows) this.#operations += cell.count
-    this.#operations = Math.min(this.#operations, OPERATIONS_MAX)
+    const total = interval.rows.reduce((sum, { cell }) => sum + cell.count, 0)
+    this.#latest = { at: interval.at, total }
+    this.#operations = Math.min(this.#operations + total, OPERATIONS_MAX)
   }
 
   save(): SavedSlice {

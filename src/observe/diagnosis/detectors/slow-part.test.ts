@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { SlowPart } from '../../../core/telemetry/index.ts'
-import { slowPartOf, type TimedRequest } from './slow-part.ts'
+import { failingPartOf, slowPartOf, type TimedRequest } from './slow-part.ts'
 
 const STATEMENTS = ['SELECT orders', 'UPDATE stock', 'INSERT payments']
 const request = (summary: string | undefined, ms: number, more = {}): TimedRequest => ({
@@ -40,7 +40,11 @@ const FAULTS: [string, (ms: number) => TimedRequest[], SlowPart | undefined][] =
     (ms) => [request('BEGIN', ms), ...eachStatement(() => 3)],
     { is: 'all_statements' },
   ],
-  ['the only statement', (ms) => [request('SELECT orders', ms)], undefined],
+  [
+    'the only statement',
+    (ms) => [request('SELECT orders', ms)],
+    { is: 'only_statement', statement: 'SELECT orders' },
+  ],
   ['a slow child process', (ms) => [request('run convert', ms)], undefined],
   ['a node that records no details', (ms) => [request(undefined, ms)], undefined],
 ]
@@ -54,4 +58,14 @@ it.each(FAULTS)('finds where the time goes with %s', async (_, traceOf, part) =>
       expect(slowPartOf(bad, [...bad, ...good])).toEqual(part)
     }),
   )
+})
+
+it.each([
+  [['SELECT orders', 'SELECT orders'], 'SELECT orders'],
+  [['SELECT orders'], undefined],
+  [['SELECT orders', 'UPDATE stock'], undefined],
+  [['GET', 'GET'], undefined],
+])('names the failing statement among %j only if there is one', (summaries, statement) => {
+  const failed = summaries.map((summary) => request(summary, 1, { error: 'SQLSTATE 42703' }))
+  expect(failingPartOf([...eachStatement(() => 1), ...failed])?.statement).toBe(statement)
 })

@@ -55,20 +55,34 @@ export function slowPartOf(
   // A transaction that is slow to begin has not asked for anything yet.
   if (statement === undefined || TRANSACTION.test(statement)) return { is: 'all_statements' }
   const others = all.filter(({ summary = statement }) => summary !== statement)
-  if (others.length === 0) return undefined
+  if (others.length === 0) return { is: 'only_statement', statement }
   const areOthersFast = others.filter(isSlow).length <= SLOW_SHARE * others.length
   return areOthersFast ? { is: 'statement', statement } : { is: 'all_statements' }
+}
+
+/**
+ * Returns the one statement that fails, because the error of a server keeps no names.
+ * @param all The requests of all traces since the onset.
+ */
+export function failingPartOf(all: readonly NestedStep[]): SlowPart | undefined {
+  const failed = all.filter(({ error }) => error !== '')
+  const [statement = '', ...others] = new Set(failed.map(({ summary }) => summary))
+  const isOne = failed.length >= SLOW_REQUESTS_MIN && others.length === 0 && SQL.test(statement)
+  return isOne ? { is: 'failing_statement', statement } : undefined
 }
 
 /** Gives a finding that has no lead the one that its traces show. */
 export function withSlowPart(finding: Finding): Finding {
   const { detail = '', remedy, subject, traces, work } = finding
   const part = traces?.slowPart
+  if (part?.is === 'failing_statement' && work?.operation === undefined)
+    return { ...finding, detail: `The statement '${part.statement}' fails. ${detail}`.trim() }
   if (part === undefined || !remedy.includes(FIRST_LOOK)) return finding
   // A wait for the pool has only the phases. A finding that has a lead needs no broad one.
   const isBroad = part.is === 'answer' || part.is === 'all_statements'
   const isOfPool = work?.operation === 'acquire' || work?.operation === 'hold'
-  const fits = isBroad ? remedy.includes(UNKNOWN_WHY) : !isOfPool || part.is !== 'statement'
+  const hasLead = !remedy.includes(UNKNOWN_WHY) || finding.origin !== undefined
+  const fits = isBroad ? !hasLead : !isOfPool || part.statement === undefined
   const words = fits ? wordsOf(part, subject) : undefined
   if (words === undefined) return finding
   const [before = '', after = ''] = withoutDoubt(remedy).split(FIRST_LOOK)
@@ -102,6 +116,11 @@ function wordsOf({ is, statement }: SlowPart, server: string) {
         detail: `Most of that time is spent in the statement '${statement}', while others are fast.`,
         remedy:
           'Run the slow statement with EXPLAIN ANALYZE, to see whether it lacks an index or waits for a lock.',
+      }
+    case 'only_statement':
+      return {
+        detail: `That time is spent in the statement '${statement}'. No other was seen, so the whole server may be slow.`,
+        remedy: 'Run that statement with EXPLAIN ANALYZE, and compare it with a trivial one.',
       }
     case 'all_statements':
       return {

@@ -1,4 +1,5 @@
 /** Says which unfinished work a degradation is about, so that its waits can be followed. */
+import { identityOf } from '../../../core/base/index.ts'
 import type { StuckWork } from '../../../core/telemetry/index.ts'
 import { OPEN_WORK, WAIT_FOR_POOL, workflowOfQueue } from '../../../core/wire/index.ts'
 import { type Degradation, effectOf, hasTimedOut, loopOf } from './degradation.ts'
@@ -30,7 +31,7 @@ export function stuckWorkOf(degradation: Degradation, surge?: Degradation): Stuc
     case 'lock':
     case 'route':
     case 'step':
-      return { kind, name }
+      return identityOf(series)
     default:
       return undefined
   }

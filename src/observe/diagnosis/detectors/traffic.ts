@@ -14,6 +14,8 @@ export interface TrafficDeviation {
   /** Operations per second. */
   readonly rate: number
   readonly usualRate: number
+  /** Set for a surge that is too young to be reported, unless it explains severe harm. */
+  readonly isEarly: boolean
 }
 
 export interface Coverage {
@@ -29,11 +31,13 @@ interface Streak {
   intervals: number
   operations: number
   latest: number
+  isEarly: boolean
   isDeviation: boolean
   isAccepted: boolean
 }
 
 const INTERVALS_MIN = 4
+const EARLY_INTERVALS_MIN = 2
 /** The moving average spans five minutes, or for rare work the time that 100 operations take. */
 const AVERAGE_INTERVALS = 30
 const AVERAGE_OPERATIONS = 100
@@ -97,10 +101,16 @@ export class TrafficDetector {
 
   get deviation(): TrafficDeviation | undefined {
     const run = this.#run
-    if (run === undefined || !run.isDeviation) return undefined
+    if (run === undefined || !(run.isDeviation || run.isEarly)) return undefined
     const { direction, latest, since } = run
     const usualRate = this.#usual / WORK_INTERVAL_SECONDS
-    return { direction, since, rate: latest / WORK_INTERVAL_SECONDS, usualRate }
+    return {
+      direction,
+      since,
+      rate: latest / WORK_INTERVAL_SECONDS,
+      usualRate,
+      isEarly: !run.isDeviation,
+    }
   }
 
   /** Operations per interval. */
@@ -164,6 +174,7 @@ export class TrafficDetector {
       intervals: 0,
       operations: 0,
       latest: 0,
+      isEarly: false,
       isDeviation: false,
       isAccepted: false,
     }
@@ -171,13 +182,18 @@ export class TrafficDetector {
     run.intervals++
     run.operations += count
     run.latest = count
-    run.isDeviation ||= !run.isAccepted && this.#isEstablished && this.#isSignificant(run)
+    // An early surge must be confirmed like any other.
+    if (run.intervals >= INTERVALS_MIN) run.isEarly = false
+    if (run.isAccepted || !this.#isEstablished || !this.#isSignificant(run)) return
+    run.isDeviation ||= run.intervals >= INTERVALS_MIN
+    run.isEarly ||= direction === 'surged' && run.intervals >= EARLY_INTERVALS_MIN
   }
 
   /** Takes the present level as the usual one. An accepted stop is remembered as a pause. */
   accept(): void {
     const run = this.#run
     if (run === undefined) return
+    run.isEarly = false
     run.isDeviation = false
     run.isAccepted = true
     if (run.latest === 0) return
@@ -209,7 +225,7 @@ export class TrafficDetector {
 
   #isSignificant({ direction, intervals, operations }: Streak): boolean {
     const expected = this.#usual * intervals
-    if (intervals < INTERVALS_MIN || Math.abs(operations - expected) < DIFFERENCE_MIN) return false
+    if (Math.abs(operations - expected) < DIFFERENCE_MIN) return false
     if (direction === 'stopped') return intervals > PAUSE_MARGIN * this.#longestPause
     return operations >= expected * SURGE_FACTOR
   }

@@ -18,9 +18,10 @@ import {
   dominantValue,
   type Levels,
   type Symptom,
+  soleServiceOf,
 } from './degradation.ts'
 import { levelStatement } from './level-wording.ts'
-import { isRequester, type Scope, type ScopeLabel, type Series } from './slices.ts'
+import { isAskedFor, isRequester, type Scope, type ScopeLabel, type Series } from './slices.ts'
 
 /** Names the operations of a series in the plural, by kind and operation, or else by kind. */
 const OPERATIONS: Readonly<Record<string, (name: string) => string>> = {
@@ -72,6 +73,7 @@ const LABEL_NOUNS: Readonly<Record<ScopeLabel, string>> = {
   node: 'nodes',
   program: 'programs',
   caller: 'callers',
+  service: 'services',
   entry: 'entry nodes',
   key: 'keys',
 }
@@ -91,6 +93,17 @@ const REASONS: Readonly<Record<MissReason | typeof DUPLICATE_SEND, string>> = {
 }
 /** A function is a more exact source of traffic than the program that runs it. */
 const SENDER_LABELS = ['caller', 'program'] as const
+const EVIDENCE_LABELS = [
+  'service',
+  'node',
+  'version',
+  'release',
+  'program',
+  'caller',
+  'key',
+] as const
+/** Consumers that have not named their program are measured under their folded ids. */
+const UNNAMED_CONSUMERS = 'consumer_*'
 const OTHER_CHANGES_MAX = 3
 export const UNKNOWN_CAUSE = 'The cause is unknown.'
 
@@ -135,16 +148,19 @@ export function growthOf({ levels: { now, usual = 0 }, series }: Degradation): s
   return usual === 0 ? [] : [`${what} is ${rounded(now / usual)} times as high as before`]
 }
 
-export function evidenceOf(degradation: Degradation): string[] {
-  const { affected, operations, otherChanges = [], series, since } = degradation
+export function evidenceOf(degradation: Degradation, { blamesCallee = false } = {}): string[] {
+  const { affected, operations, otherChanges = [], scope, series, since } = degradation
+  // The release of an innocent caller would look like a suspect, unless its others are spared.
+  const isShown = (label: ScopeLabel) =>
+    !blamesCallee || label === scope?.label || (label !== 'release' && label !== 'version')
   const counted =
     operations === 0
       ? ''
       : `; ${Math.round(affected)} of the latest ${Math.round(operations)} ${operationsOf(series)} are affected`
   return [
     `this began at ${clockTime(since, true)}${counted}`,
-    ...(['node', 'version', 'release', 'program', 'caller', 'key'] as const).flatMap((label) => {
-      const values = affectedValues(degradation, label)
+    ...EVIDENCE_LABELS.filter(isShown).flatMap((label) => {
+      const values = shownValues(degradation, label)
       return values.length === 0 ? [] : `affected ${labelNoun(label, series)}: ${listed(values)}`
     }),
     ...otherChanges
@@ -157,10 +173,20 @@ export function evidenceOf(degradation: Degradation): string[] {
   ]
 }
 
+function shownValues(degradation: Degradation, label: ScopeLabel): string[] {
+  const values = affectedValues(degradation, label).filter((one) => one !== UNNAMED_CONSUMERS)
+  if (label === 'caller') return values.map((one) => callerText(one, degradation))
+  // The callers say more exactly than their programs where the work comes from.
+  const hasCallers = affectedValues(degradation, 'caller').length > 0
+  if (label === 'program' && hasCallers && isRequester(label, degradation.series)) return []
+  return label === 'service' && !degradation.namesService ? [] : values
+}
+
 function statementOf(degradation: Degradation): string {
   const { affected, levels, reading, series, symptom } = degradation
-  if (reading !== undefined) return levelStatement(degradation, reading, operationsOf(series))
-  const what = `${operationsOf(series)}${whereOf(degradation)}`
+  const operations = `${operationsOf(series)}${serviceText(degradation)}`
+  if (reading !== undefined) return levelStatement(degradation, reading, operations)
+  const what = `${operations}${whereOf(degradation)}`
   const level = levelText(symptom, levels, levels.now)
   const predicate = PREDICATES[symptom]
   if (predicate !== undefined) return `${level} of ${what} ${predicate}`
@@ -228,9 +254,25 @@ function labelNoun(label: ScopeLabel, { kind }: Series): string {
   return label === 'key' && kind === 'call' ? 'credentials' : LABEL_NOUNS[label]
 }
 
+/** Names the one service that does the work or asks for it, unless the place names it anyway. */
+function serviceText(degradation: Degradation): string {
+  const { namesService, series } = degradation
+  const service = soleServiceOf(degradation)
+  if (!namesService || service === undefined) return ''
+  if (series.kind === 'route') return ` of ${service}`
+  const { label, value = '' } = placeOf(degradation) ?? {}
+  if (label === 'service' || (label === 'caller' && callingWork(value).service === service))
+    return ''
+  if (series.kind === 'call') return ` of ${service}`
+  return ` ${scopeText({ label: 'service', value: service }, degradation)}`
+}
+
 function whereOf(degradation: Degradation): string {
   const place = placeOf(degradation)
-  return place === undefined ? '' : ` ${scopeText(place, degradation.series)}`
+  if (place === undefined) return ''
+  // The only instance of a service often has its name.
+  const isRepeated = place.label === 'node' && serviceText(degradation) === ` of ${place.value}`
+  return isRepeated ? '' : ` ${scopeText(place, degradation)}`
 }
 
 /** Without a scope, this is the only source of the traffic, or the only one who does the work. */
@@ -245,7 +287,8 @@ function placeOf(degradation: Degradation): Scope | undefined {
   const isExecuted = ['call', 'route', 'storage', 'cache'].includes(series.kind)
   const label = isExecuted ? 'node' : 'program'
   const [value, ...others] = affectedValues(degradation, label)
-  return value === undefined || others.length > 0 ? undefined : { label, value }
+  const isNamed = value !== undefined && value !== UNNAMED_CONSUMERS
+  return isNamed && others.length === 0 ? { label, value } : undefined
 }
 
 function soleSenderOf(degradation: Degradation): Scope | undefined {
@@ -271,15 +314,17 @@ function mainSenderOf(degradation: Degradation): Scope | undefined {
 
 function mainSenderText(degradation: Degradation): string[] {
   const sender = mainSenderOf(degradation)
-  return sender === undefined ? [] : [`Most come ${scopeText(sender, degradation.series)}.`]
+  return sender === undefined ? [] : [`Most come ${scopeText(sender, degradation)}.`]
 }
 
-function openWorkText({ flood, ignoredSignal, reading, series }: Degradation): string[] {
+function openWorkText(degradation: Degradation): string[] {
+  const { flood, ignoredSignal, namesService, reading, series } = degradation
   const holder = series.kind === 'dependency' ? reading?.labels.key : undefined
-  if (holder !== undefined) return [`Most of its connections are held by ${callerText(holder)}.`]
+  if (holder !== undefined)
+    return [`Most of its connections are held by ${callerText(holder, { namesService })}.`]
   if (ignoredSignal !== undefined) return [`They receive signal '${ignoredSignal}' instead.`]
   if (flood === undefined) return []
-  return [`They piled up when ${countText(flood.count)} arrived ${scopeText(flood, series)}.`]
+  return [`They piled up when ${countText(flood.count)} arrived ${scopeText(flood, degradation)}.`]
 }
 
 /** @param name The name under which a step is measured, `WORKFLOW/STEP`. */
@@ -288,7 +333,7 @@ function stepText(name: string): string {
   return `step '${name.slice(slash + 1)}' of workflow '${name.slice(0, slash)}'`
 }
 
-function scopeText({ label, value }: Scope, series: Series): string {
+function scopeText({ label, value }: Scope, { namesService, series }: Degradation): string {
   switch (label) {
     case 'version':
     case 'release':
@@ -300,16 +345,23 @@ function scopeText({ label, value }: Scope, series: Series): string {
     case 'key':
       return `with ${series.kind === 'call' ? 'credential' : 'key'} '${value}'`
     case 'program':
+      if (value === UNNAMED_CONSUMERS) return 'at consumers without a name'
       return `${isRequester(label, series) ? 'from' : 'at'} ${value === USER_IDENTITY ? 'users' : value}`
     case 'caller':
-      return `from ${callerText(value)}`
+      return `from ${callerText(value, { namesService })}`
+    case 'service':
+      return `${isAskedFor(series) ? 'by' : 'in'} ${value}`
   }
 }
 
 /** @param label The label `caller`, or the name of a program. */
-export function callerText(label: string): string {
-  const { kind, name } = callingWork(label)
-  return `${CALLER_NOUNS[kind as WorkKind] ?? ''}'${name}'`
+export function callerText(
+  label: string,
+  { namesService }: Pick<Degradation, 'namesService'> = {},
+): string {
+  const { kind, name, service } = callingWork(label)
+  const owner = namesService && service !== undefined ? ` of ${service}` : ''
+  return `${CALLER_NOUNS[kind as WorkKind] ?? ''}'${name}'${owner}`
 }
 
 export function operationsOf({ kind, name, operation }: Series): string {

@@ -16,20 +16,27 @@ import {
   type WorkLabels,
   type WorkRow,
 } from '../../../core/wire/index.ts'
-import { findingsAbout } from './degradation-findings.ts'
+import { findingsAbout } from '../causes/degradation-findings.ts'
 import { WorkJudge } from './work-judge.ts'
 
 const DAY_INTERVALS = 8_640
 
 describe('work that is worse than its own past', () => {
-  it('is reported once it has lasted, and no longer after it has recovered', () => {
-    const bench = afterHealthyMinute()
-    expect(bench.run(3, [slow])).toEqual([])
-    expect(bench.run(1, [slow])).toEqual([
-      "Calls of 'quote' on api-1 take 480 ms, up from 9 ms. The cause is unknown.",
-    ])
-    expect(bench.run(2, [healthy])).toEqual([])
-  })
+  it.each([
+    { ms: 150, shown: 140, intervals: 4 },
+    { ms: 450, shown: 480, intervals: 2 },
+  ])(
+    'is reported after $intervals intervals at $ms ms, until it has recovered',
+    ({ intervals, ms, shown }) => {
+      const bench = afterHealthyMinute()
+      const rows = [quote(timed(80, ms))]
+      expect(bench.run(intervals - 1, rows)).toEqual([])
+      expect(bench.run(1, rows)).toEqual([
+        `Calls of 'quote' on api-1 take ${shown} ms, up from 9 ms. The cause is unknown.`,
+      ])
+      expect(bench.run(2, [healthy])).toEqual([])
+    },
+  )
 
   it('stays a problem for a day, and is then the usual level', () => {
     const bench = afterHealthyMinute()

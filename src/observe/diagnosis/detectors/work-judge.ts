@@ -9,7 +9,7 @@
  * bounded resources.
  */
 
-import { callerLabel } from '../../../core/base/index.ts'
+import { callerLabel, identityOf } from '../../../core/base/index.ts'
 import type { ErasedErrors } from '../../../core/telemetry/index.ts'
 import { severityOf, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
@@ -83,7 +83,7 @@ export class WorkJudge {
   readonly #watches = new Map<string, SeriesWatch>()
   /** The number of waits with a series of their own, by the key of the subject's open work. */
   readonly #waits = new Map<string, number>()
-  /** The accounts of the watched subjects, by `KIND:NAME`. */
+  /** The accounts of the watched subjects, by their `callerLabel`. */
   readonly #ledgers = new Map<string, Ledger>()
   readonly #budget = new SeriesBudget()
   /** The degradations of the latest interval, by their symptom and series. */
@@ -327,8 +327,8 @@ export class WorkJudge {
       if (cell.level !== undefined) levels.push(row)
       else if (name === OTHER_WORK) folded.add(kind)
       else if (kind === 'call' && labels.operation === 'request') {
-        // A lost call is part of its function's traffic, but did not run on the node that lost it.
-        const { node, ...origin } = labels
+        // A lost call is part of its function's traffic, but did not run where it was lost.
+        const { node, service: _, ...origin } = labels
         add(
           { kind, name, operation: undefined },
           { cell, labels: { ...(node && { entry: node }), ...origin } },
@@ -370,8 +370,8 @@ export class WorkJudge {
     this.#waits.set(key, (this.#waits.get(key) ?? 0) + 1)
   }
 
-  #relatedTo({ kind, name }: Series): SeriesOfSubject {
-    return (operation) => this.#watches.get(seriesKey({ kind, name, operation }))?.sliced
+  #relatedTo({ kind, name, service }: Series): SeriesOfSubject {
+    return (operation) => this.#watches.get(seriesKey({ kind, name, service, operation }))?.sliced
   }
 
   /** Returns the watch whose past shows that this series has so far had nothing to report. */
@@ -390,6 +390,8 @@ export class WorkJudge {
     const key = seriesKey(series)
     const known = this.#watches.get(key)
     if (known !== undefined) return known
+    const heir = this.#withPastOfNameless(series, at)
+    if (heir !== undefined) return heir
     if (!this.#reserve(series)) {
       this.#overflows++
       return undefined
@@ -399,6 +401,20 @@ export class WorkJudge {
       ? SeriesWatch.idleBeside(related, series, at)
       : new SeriesWatch(series, at)
     this.#watches.set(key, watch)
+    return watch
+  }
+
+  /** In the baselines that 0.8.0 has stored, a route has no service. The first one takes them. */
+  #withPastOfNameless(series: Series, at: number): SeriesWatch | undefined {
+    if (series.service === undefined) return undefined
+    const nameless = { ...series, service: undefined }
+    const saved = this.#watches.get(seriesKey(nameless))?.save()
+    if (saved === undefined) return undefined
+    const watch = new SeriesWatch(series, at, { ...saved, series })
+    this.forget(nameless)
+    this.#watches.set(seriesKey(series), watch)
+    const ledger = this.#ledgers.get(callerLabel(nameless))
+    if (ledger !== undefined) this.#ledgers.getOrInsert(callerLabel(series), ledger)
     return watch
   }
 
@@ -456,10 +472,11 @@ function startedAt(watch: SeriesWatch, starts: readonly WorkChange[]): number {
   return latest?.at ?? Number.NEGATIVE_INFINITY
 }
 
-function seriesOf({ kind, labels: { operation }, name }: WorkRow): Series {
-  return { kind, name, operation }
+export function seriesOf(row: WorkRow): Series {
+  return { ...identityOf(row), operation: row.labels.operation }
 }
 
-export function seriesKey({ kind, name, operation = '', reason }: Series): string {
-  return `${kind} ${operation} ${name}${reason === undefined ? '' : `\n${reason}`}`
+export function seriesKey(series: Series): string {
+  const { operation = '', reason } = series
+  return `${operation} ${callerLabel(series)}${reason === undefined ? '' : `\n${reason}`}`
 }

@@ -273,6 +273,19 @@ const CASES: Readonly<Record<string, Case>> = {
     facts: seeing(samplePeer('b', { ...neverLinked, dial: dial({}) })),
     finds: ['critical seed_unreachable a b'],
   },
+  'another cluster for which a replica has no credential, and a function of that cluster': {
+    facts: [
+      sampleNode('a', {
+        peers: [
+          samplePeer('c'),
+          samplePeer('b', { ...neverLinked, dial: dial({ failure: { code: 'no_credential' } }) }),
+        ],
+        refusals: [refusal({ ...asked(3), reason: 'unknown' })],
+      }),
+      sampleNode('c'),
+    ],
+    finds: ['warning peer_refused a b'],
+  },
   'a configured peer that refuses the credential shown': {
     facts: seeing(
       samplePeer('b', {

@@ -7,7 +7,7 @@
  *
  * It is pure: the same facts give the same findings. Each family of faults has a file of rules.
  * thresholds.ts defines when something counts as a fault, root-causes.ts merges the findings
- * of several nodes, and causality.ts decides which finding explains which.
+ * of several nodes, and the walk decides which finding explains which.
  */
 
 import type {
@@ -24,6 +24,7 @@ import {
   examine,
   readSuspicion,
 } from '../../../core/telemetry/index.ts'
+import { listed, rootCauses } from '../causes/root-causes.ts'
 import { callRules, shortDeadlines } from '../rules/calls.ts'
 import { skewedClocks } from '../rules/clocks.ts'
 import { crossedThresholds } from '../rules/crossed-thresholds.ts'
@@ -41,7 +42,6 @@ import { restartLoops } from '../rules/restarts.ts'
 import { routeFaults } from '../rules/routes.ts'
 import { droppedReaders, slowReaders } from '../rules/slow-readers.ts'
 import { uncheckedRoutes } from '../rules/unchecked-routes.ts'
-import { listed, rootCauses } from './root-causes.ts'
 
 /**
  * Returns the findings, most severe first. The list is empty for a healthy fabric.

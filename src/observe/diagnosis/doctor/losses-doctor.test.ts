@@ -18,8 +18,8 @@ import type {
   UnreachableNode,
 } from '../../../core/telemetry/index.ts'
 import { examine } from '../../../core/telemetry/index.ts'
+import { rootCauses } from '../causes/root-causes.ts'
 import { findingsOf } from './diagnose.ts'
-import { rootCauses } from './root-causes.ts'
 
 const DAY = 86_400
 

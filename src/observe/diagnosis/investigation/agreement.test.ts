@@ -61,3 +61,13 @@ it.each(['event_loop_stalled', 'cpu_starved'])('blames no child for what %s expl
     not_measured: [],
   })
 })
+
+it.each([
+  ['orders', 'finding'],
+  ['stock', 'unchanged'],
+])('keeps the routes of services apart: that of %s gets the verdict %s', (service, verdict) => {
+  const work = { ...route, service: 'orders' }
+  const present = { severity: 'warning', work, consequences: [] } as unknown as Problem
+  const facts = { verdict: 'unchanged', subject: { ...route, service }, problem: null, ...NOTHING }
+  expect(inAgreement(facts as unknown as Facts, [present]).verdict).toBe(verdict)
+})

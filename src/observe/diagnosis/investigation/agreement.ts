@@ -3,14 +3,15 @@
  * means of two periods. The detectors also see single nodes, callers and intervals, and the rules
  * see work that never ran, so a steady mean does not refute them.
  */
+import { callerLabel } from '../../../core/base/index.ts'
 import { isDegradation, type Problem, REFUSED_REQUEST } from '../../../core/wire/index.ts'
-import { queueOf } from '../detectors/stated-faults.ts'
+import { queueOf } from '../causes/stated-faults.ts'
 import { UNKNOWN_CAUSE } from '../detectors/wording.ts'
 import type { Innocent } from './ruled-out.ts'
 import type { Facts } from './wording.ts'
 
 type Statement = Problem['consequences'][number]
-type Named = Pick<NonNullable<Statement['work']>, 'kind' | 'name'>
+type Named = Pick<NonNullable<Statement['work']>, 'kind' | 'name' | 'service'>
 
 /** The codes of the findings which say that a measure has grown. */
 const CODES_OF_MEASURE: Readonly<Record<string, readonly string[]>> = {
@@ -78,8 +79,9 @@ function isAccused(
   return all.some((one) => codes.includes(one.code) && isAbout(one, work))
 }
 
-function isAbout({ subjects, work }: Statement, { kind, name }: Named): boolean {
-  if (work !== undefined) return isSame(work, { kind, name })
+function isAbout({ subjects, work }: Statement, named: Named): boolean {
+  if (work !== undefined) return isSame(work, named)
+  const { kind, name } = named
   const queue = kind === 'step' ? undefined : queueOf({ kind, name })
   return subjects.some((one) =>
     kind === 'call'
@@ -100,8 +102,8 @@ function involves(problem: Problem, subject: Named): boolean {
   })
 }
 
-function isSame(work: Named | undefined, { kind, name }: Named): boolean {
-  return work?.kind === kind && work.name === name
+function isSame(work: Named | undefined, other: Named): boolean {
+  return work !== undefined && callerLabel(work) === callerLabel(other)
 }
 
 /** Whether the problem names a cause of this work's trouble that no account of work contains. */

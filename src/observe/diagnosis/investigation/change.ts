@@ -1,6 +1,7 @@
 /** Asks the detectors' rule which change an effect has followed. */
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import type { WorkChange, WorkRow } from '../../../core/wire/index.ts'
+import { type Comparison, type Link, workOf } from '../accounts/comparison.ts'
 import { ownEntry } from '../accounts/entries.ts'
 import { growthOf } from '../accounts/time.ts'
 import type { Degradation, Symptom } from '../detectors/degradation.ts'
@@ -9,7 +10,6 @@ import {
   harmlessRollouts,
   precedingChanges,
 } from '../detectors/preceding-change.ts'
-import { type Comparison, type Link, workOf } from './comparison.ts'
 
 const SYMPTOMS: Readonly<Record<Link['measure'], Symptom>> = {
   time: 'time',

@@ -3,23 +3,26 @@ import { callerLabel } from '../../../core/base/index.ts'
 import { commands, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
   type CaseComparison,
+  hasServices,
   type Investigation,
   type Problem,
   REFUSED_REQUEST,
   type WorkChange,
+  type WorkRow,
   type WorkSubject,
   workflowQueue,
 } from '../../../core/wire/index.ts'
 import { shiftsIn } from '../accounts/answers.ts'
+import { TIMED_OUT } from '../accounts/children.ts'
+import { Comparison, type Link, workOf } from '../accounts/comparison.ts'
+import { effectsOn } from '../accounts/effects.ts'
+import { linkOf, thrownRefusalsOf } from '../accounts/links.ts'
 import { stagesOf } from '../accounts/load.ts'
 import { growthOf } from '../accounts/time.ts'
-import { TIMED_OUT } from '../detectors/degradation.ts'
+import { chainFrom } from '../causes/chain.ts'
 import { inAgreement } from './agreement.ts'
-import { chainFrom, chainThrough } from './chain.ts'
+import { chainOfProblem } from './along-path.ts'
 import { changeBefore } from './change.ts'
-import { Comparison, type Link, workOf } from './comparison.ts'
-import { effectsOn } from './effects.ts'
-import { linkOf, thrownRefusalsOf } from './links.ts'
 import { accountOfRun } from './one-run.ts'
 import { findOnset } from './onset.ts'
 import { leadOf, namedIn, subjectOf } from './problem-lead.ts'
@@ -52,6 +55,9 @@ const NO_FACTS: Facts = {
 /** Answers one question of one reader. */
 export class Investigator {
   readonly #sources: InvestigationSources
+  #hasServices = false
+  /** The rows of all work in both periods. */
+  #rows: readonly WorkRow[] = []
 
   constructor(sources: InvestigationSources) {
     this.#sources = sources
@@ -72,7 +78,7 @@ export class Investigator {
       const periods = await this.#periodsAround(subject, onset.at, problem.until ?? undefined)
       const comparison = await this.#compare(periods)
       const lead = leadOf(comparison, problem, subject)
-      const chain = lead === undefined ? [] : chainThrough(comparison, lead)
+      const chain = lead === undefined ? [] : chainOfProblem(comparison, problem, lead)
       if (chain.length > 0)
         return this.#document(
           await this.#explained({ ...found, periods, chain }, comparison, onset),
@@ -95,7 +101,7 @@ export class Investigator {
     const problem = since === undefined ? this.#sources.problemOf(subject) : undefined
     const steps = await this.#sources.steps(subject, { since: now - SEARCHED_SECONDS, until: now })
     // The root of a consequence may have begun much earlier, and its profile is of other code.
-    const isOwn = problem?.work?.kind === subject.kind && problem.work.name === subject.name
+    const isOwn = problem?.work !== undefined && callerLabel(problem.work) === callerLabel(subject)
     const known = since ?? (isOwn ? problem.since : undefined)
     const episode = known === undefined ? findOnset(subject, steps) : undefined
     // An episode that has ended is not the problem that goes on.
@@ -115,7 +121,7 @@ export class Investigator {
       ...NO_FACTS,
       ...{ subject, periods, problem: problem ?? null },
       code: isOwn ? await this.#sources.profiledCode(problem) : null,
-      commands: [commands.workShow(subject)],
+      commands: [commands.workShow(subject, { hasServices: this.#hasServices })],
     }
     const chain = lead === undefined ? [] : chainFrom(comparison, lead)
     if (chain.length === 0) return this.#document(await this.#unchanged(facts, comparison, subject))
@@ -239,7 +245,7 @@ export class Investigator {
     const agreed = inAgreement(facts, this.#sources.problems())
     return worded({
       ...agreed,
-      ...{ asked, answered },
+      ...{ asked, answered, namesService: this.#hasServices, rows: this.#rows },
       not_measured: [
         ...gap(answered < asked, 'nodes', asked - answered),
         ...gap(isCoarse, 'resolution', step ?? 0),
@@ -272,7 +278,12 @@ export class Investigator {
       subjects
         ? this.#sources.placedRows(period, [...subjects.values()])
         : this.#sources.rows(period)
-    return new Comparison(...(await Promise.all([of(periods.before), of(periods.now)])))
+    const [before, now] = await Promise.all([of(periods.before), of(periods.now)])
+    if (chain === undefined) {
+      this.#hasServices = hasServices(now.rows)
+      this.#rows = [...before.rows, ...now.rows]
+    }
+    return new Comparison(before, now)
   }
 
   #changesAround(at: number): Promise<readonly WorkChange[]> {

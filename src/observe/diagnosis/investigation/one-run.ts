@@ -7,12 +7,12 @@ import {
   type RunStep,
   WAIT_FOR_TIMER,
 } from '../../../core/wire/index.ts'
+import type { Link, Measured, Work } from '../accounts/comparison.ts'
 import { NOTHING } from '../accounts/entries.ts'
+import { timeLink } from '../accounts/links.ts'
 import { stagesOf } from '../accounts/load.ts'
 import { Sheet } from '../accounts/sheet.ts'
-import { withCauses } from './chain.ts'
-import type { Link, Measured, Work } from './comparison.ts'
-import { timeLink } from './links.ts'
+import { withCauses } from '../causes/chain.ts'
 
 /** A run that takes less than this many times the usual time has no cause to look for. */
 const RATIO_MIN = 1.5

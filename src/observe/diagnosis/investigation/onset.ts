@@ -1,8 +1,8 @@
 /** Finds when a subject became worse, for a subject that no detector has reported. */
 import type { WorkSubject } from '../../../core/wire/index.ts'
+import { Comparison, type Lead, type Measured } from '../accounts/comparison.ts'
+import { amountIn, hasWorsened, leadsOf } from '../accounts/effects.ts'
 import { per, Sheet } from '../accounts/sheet.ts'
-import { Comparison, type Lead, type Measured } from './comparison.ts'
-import { amountIn, hasWorsened, leadsOf } from './effects.ts'
 
 export interface MeasuredStep extends Measured {
   /** Unix seconds. */

@@ -1,4 +1,5 @@
 /** Reads from a problem which work it is about, what is wrong with it, and after which change. */
+import { callerLabel, identityOf } from '../../../core/base/index.ts'
 import {
   OPEN_WORK,
   type Problem,
@@ -7,9 +8,9 @@ import {
   type WorkChange,
   type WorkSubject,
 } from '../../../core/wire/index.ts'
+import type { AccountMeasure, Comparison, Lead } from '../accounts/comparison.ts'
+import { amountOf, effectsOn } from '../accounts/effects.ts'
 import { changeText } from '../detectors/wording.ts'
-import type { AccountMeasure, Comparison, Lead } from './comparison.ts'
-import { amountOf, effectsOn } from './effects.ts'
 
 /** A problem may concern one node of many. The whole must show this much of it to be divided. */
 const VISIBLE_RATIO_MIN = 1.2
@@ -29,7 +30,7 @@ const MEASURE_OF_CODE: Readonly<Record<string, AccountMeasure>> = {
 /** Returns the work of a detector's problem, or the function or queue that a rule finds failing. */
 export function subjectOf({ code, subject, work }: Problem): WorkSubject | undefined {
   const kind = WORK_KINDS.find((one) => one === work?.kind)
-  if (work !== undefined && kind !== undefined) return { kind, name: work.name }
+  if (work !== undefined && kind !== undefined) return identityOf({ ...work, kind })
   if (subject === undefined) return undefined
   if (code === 'function_failing' || code === 'function_timed_out')
     return { kind: 'call', name: subject }
@@ -44,7 +45,7 @@ export function leadOf(
 ): Lead | undefined {
   const problem =
     [root, ...root.consequences].find(
-      ({ work }) => work?.kind === subject.kind && work.name === subject.name,
+      ({ work }) => work !== undefined && callerLabel(work) === callerLabel(subject),
     ) ?? root
   const effects = effectsOn(comparison, subject)
   if (problem.work === undefined) return effects.find(({ measure }) => measure === 'failures')

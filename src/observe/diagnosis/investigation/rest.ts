@@ -1,9 +1,9 @@
 /** Divides the time that no child accounts for, as far as the rows of the processes allow. */
 import { mergeCells, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import type { RestOfTime } from '../../../core/wire/index.ts'
+import type { Comparison, Link, Work } from '../accounts/comparison.ts'
 import { per } from '../accounts/sheet.ts'
 import type { Change } from '../accounts/time.ts'
-import type { Comparison, Link, Work } from './comparison.ts'
 
 export interface ProcessUse {
   /** All processor time of the work's nodes, for each unit of the work. */
@@ -32,9 +32,8 @@ export function processUseOf(placed: Comparison, work: Work): ProcessUse | undef
             .flatMap(({ cell, labels }) => (labels.node === node ? cell : [])),
         ),
       )
-      // Only calls in worker threads have a wait.
-      const { count, wait } = mergeCells(ofNode.map(({ cell }) => cell))
-      if (cpu?.level === undefined || loop === undefined || wait !== undefined) return undefined
+      const { count, in_threads = 0 } = mergeCells(ofNode.map(({ cell }) => cell))
+      if (cpu?.level === undefined || loop === undefined || in_threads > 0) return undefined
       units += count
       processorMs += (cpu.level / 100) * WORK_INTERVAL_SECONDS * 1000
       delayMs += count * per(loop.total?.sum_ms ?? 0, loop.count)

@@ -2,12 +2,12 @@
 import { type RuledOut, UNKNOWN_OUTCOME, type WorkSubject } from '../../../core/wire/index.ts'
 import { shiftsOfChildren } from '../accounts/answers.ts'
 import { accountOfRunning } from '../accounts/children.ts'
+import { type Comparison, type Link, shownWork, workOf } from '../accounts/comparison.ts'
+import { amountOf } from '../accounts/effects.ts'
 import type { Line } from '../accounts/entries.ts'
 import { stagesOf } from '../accounts/load.ts'
 import { linesIn, per } from '../accounts/sheet.ts'
 import { type Change, changeOf, growthOf, hasChildren } from '../accounts/time.ts'
-import { type Comparison, type Link, shownWork, workOf } from './comparison.ts'
-import { amountOf } from './effects.ts'
 import type { ProcessUse } from './rest.ts'
 
 export type Innocent = Omit<RuledOut, 'summary'>
@@ -41,11 +41,11 @@ export function innocentChildren(comparison: Comparison, chain: readonly Link[])
 
 /** Returns the subject's own measures that are as before. */
 export function steadyMeasures(comparison: Comparison, effect: Link): Innocent[] {
-  const { kind, name } = workOf(effect.work)
-  const { arrival, service } = stagesOf(kind, effect.work.operation || undefined)
+  const subject = workOf(effect.work)
+  const { arrival, service } = stagesOf(subject.kind, effect.work.operation || undefined)
   return (['rate', 'failures', 'time'] as const).flatMap((measure) => {
     const operation = measure === 'rate' ? arrival : service
-    const work = { kind, name, operation: operation === 'open' ? undefined : operation }
+    const work = { ...subject, operation: operation === 'open' ? undefined : operation }
     const { before, now } = comparison.booksOf(work)
     const isKnown = before.own(work.operation).count > 0 && now.own(work.operation).count > 0
     const amount = amountOf(comparison, { work, measure })

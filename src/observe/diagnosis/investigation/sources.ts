@@ -9,7 +9,7 @@ import type {
   WorkChange,
   WorkSubject,
 } from '../../../core/wire/index.ts'
-import type { Measured } from './comparison.ts'
+import type { Measured } from '../accounts/comparison.ts'
 import type { MeasuredStep } from './onset.ts'
 
 /** Unix seconds. */

@@ -34,3 +34,19 @@ it.each([
 ])('does not name a step that went from $before to $now ms', (amount) => {
   expect(summaryWith(amount)).toBe("Nothing has become worse about runs of workflow 'order'.")
 })
+
+it.each([
+  [true, "Nothing has become worse about requests for '/a' of shop."],
+  [false, "Nothing has become worse about requests for '/a'."],
+])("names a route's service only if there are several: %s", (namesService, summary) => {
+  const subject = { kind: 'route', name: '/a', service: 'shop' }
+  const facts = {
+    subject,
+    verdict: 'unchanged',
+    chain: [],
+    run: null,
+    ruled_out: [],
+    not_measured: [],
+  }
+  expect(worded({ ...facts, namesService } as unknown as Facts)).toEqual({ ...facts, summary })
+})

@@ -1,5 +1,5 @@
 /** Adds the sentences to an investigation. They are made from its numbers alone. */
-import { callingWork } from '../../../core/base/index.ts'
+import { callerLabel, callingWork } from '../../../core/base/index.ts'
 import { asSentence } from '../../../core/telemetry/index.ts'
 import {
   accountAmount,
@@ -10,7 +10,9 @@ import {
   REFUSED_REQUEST,
   type RestOfTime,
   rounded,
+  type WorkRow,
 } from '../../../core/wire/index.ts'
+import { type Link as BareLink, type Term, workOf } from '../accounts/comparison.ts'
 import { growthOf, type TimeTerm } from '../accounts/time.ts'
 import { holderText, multipliedText, percent, termText } from '../detectors/account-wording.ts'
 import { listed, timeText } from '../detectors/amounts.ts'
@@ -22,16 +24,22 @@ import {
   isHandler,
   operationsOf,
 } from '../detectors/wording.ts'
-import { type Link, type Term, workOf } from './comparison.ts'
 import type { Innocent } from './ruled-out.ts'
+import { withServices } from './service-names.ts'
 
 export type Gap = Omit<NotMeasured, 'summary'>
 export type RunFacts = Omit<InvestigatedRun, 'summary'>
 
+interface Naming {
+  /** Whether the fabric has several services, so that sentences must say which one is meant. */
+  readonly namesService?: boolean | undefined
+}
+type Link = BareLink & Naming
+
 type Worded = 'chain' | 'not_measured' | 'rest' | 'ruled_out' | 'run' | 'summary'
 
 /** An investigation without its sentences. */
-export interface Facts extends Omit<Investigation, Worded> {
+export interface Facts extends Omit<Investigation, Worded>, Naming {
   readonly chain: readonly Link[]
   readonly rest: Omit<RestOfTime, 'summary'> | null
   readonly run: RunFacts | null
@@ -39,20 +47,33 @@ export interface Facts extends Omit<Investigation, Worded> {
   readonly not_measured: readonly Gap[]
   /** Whether nothing has become worse, except perhaps for failures that the nodes cannot see. */
   readonly isUnchecked?: true
+  /** The measurements, which say who calls some work, and which service is behind an address. */
+  readonly rows?: readonly WorkRow[]
 }
 
 export function worded(facts: Facts): Investigation {
-  const { isUnchecked: _, ...shown } = facts
-  const { chain, rest, run } = facts
+  const { isUnchecked: _, namesService, rows = [], ...shown } = facts
+  const { rest, run } = facts
+  const named = (link: BareLink) => ({
+    ...(namesService ? withServices(link, rows) : link),
+    namesService,
+  })
+  const chain = facts.chain.map(named)
   const isOfRun = run !== null && facts.onset === null
   return {
     ...shown,
-    summary: summaryOf(facts, isOfRun),
-    chain: chain.map((link) => ({
-      ...link,
-      terms: link.terms.map((term) => ({ ...term, label: labelOf(term, link) })),
-      summary: sentences(isOfRun ? runTimeText(link) : statementOf(link), causeOf(link)),
-    })),
+    summary: summaryOf({ ...facts, chain }, isOfRun),
+    chain: facts.chain.map((link, at) => {
+      const said = chain[at] as Link
+      return {
+        ...link,
+        terms: link.terms.map((term, index) => ({
+          ...term,
+          label: labelOf(said.terms[index] as Term, said),
+        })),
+        summary: sentences(isOfRun ? runTimeText(said) : statementOf(said), causeOf(said)),
+      }
+    }),
     rest: rest && { ...rest, summary: restText(rest) },
     run: run && { ...run, summary: runText(run) },
     ruled_out: facts.ruled_out.map((one) => ({ ...one, summary: innocentText(one, facts) })),
@@ -69,7 +90,7 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
   if (verdict === 'finding' && problem !== null)
     return sentences(problem.summary, refusalsText(last))
   if (subject === null) return 'The fabric has no problem.'
-  const what = operationsOf(workOf({ ...subject, operation: '' }))
+  const what = operationsText({ ...subject, operation: '' }, facts)
   if (facts.isUnchecked) return uncheckedText(first, what)
   if (verdict === 'unchanged')
     return sentences(unchangedText(facts, what), failuresText(first), refusalsText(last))
@@ -83,10 +104,7 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
     last !== first && `Behind this, ${clauseOf(last)}.`,
     causeOf(last),
     last.error === undefined && errorText(first),
-    last.error !== undefined &&
-      first.error !== last.error &&
-      first.error &&
-      asSentence(`Users get: ${first.error}`),
+    last.error !== undefined && first.error !== last.error && outerErrorText(first, facts),
     restCauseOf(facts, last),
     // The account has already said which work is repeated.
     !(difference?.source === 'count' && last.terms.some(({ is_cause }) => is_cause)) &&
@@ -98,6 +116,19 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
     verdict === 'unexplained' &&
       `No ${last === first ? 'measured' : 'deeper'} cause accounts for half of the effect.`,
   )
+}
+
+function outerErrorText(link: Link, facts: Facts): string | undefined {
+  const who = isInner(link, facts) ? 'Its callers' : 'Users'
+  return link.error && asSentence(`${who} get: ${link.error}`)
+}
+
+/** Whether most of this work is done for other work, which may turn its error into another. */
+function isInner({ work }: Link, { rows = [] }: Facts): boolean {
+  if (work.kind === 'dependency') return true
+  const own = rows.filter((row) => callerLabel(row) === callerLabel(work))
+  const lead = (row: WorkRow) => (row.labels.caller === undefined ? -1 : 1) * row.cell.count
+  return own.reduce((sum, row) => sum + lead(row), 0) > 0
 }
 
 function uncheckedText(first: Link | undefined, what: string): string {
@@ -147,8 +178,14 @@ function statementOf(link: Link): string {
   return capitalized(`${clauseOf(link)}.`)
 }
 
-function clauseOf({ amount, measure, oldest_ms: oldestMs, work }: Link): string {
-  const what = operationsOf(workOf(work))
+function operationsText(work: Link['work'], { namesService }: Naming): string {
+  const owner = namesService && work.service !== undefined ? ` of ${work.service}` : ''
+  return `${operationsOf(workOf(work))}${owner}`
+}
+
+function clauseOf(link: Link): string {
+  const { amount, measure, oldest_ms: oldestMs, work } = link
+  const what = operationsText(work, link)
   const [before, now] = [amount.before, amount.now].map((one) => accountAmount(measure, one))
   const direction = growthOf(amount) < 0 ? 'down' : 'up'
   const past = before === now ? 'as before' : `${direction} from ${before}`
@@ -200,7 +237,7 @@ function restCauseOf({ not_measured: gaps, rest }: Facts, last: Link): string | 
 function causeText(term: Term, link: Link): string {
   const { amount, count, each_ms: eachMs, name = '' } = term
   const share = percent(Math.min(1, term.share))
-  const child = term.work === undefined ? '' : operationsOf(workOf(term.work))
+  const child = term.work === undefined ? '' : operationsText(term.work, link)
   if (term.answer !== undefined) {
     const shift = shiftText(term.work?.name ?? '', term.answer)
     if (link.measure !== 'time')
@@ -223,7 +260,7 @@ function causeText(term: Term, link: Link): string {
     case 'open':
       return `Of the added ones, ${share} wait for ${name}.`
     case 'rate':
-      return `Of the difference, ${share} comes from ${callerText(name)}.`
+      return `Of the difference, ${share} comes from ${callerText(name, link)}.`
     case 'held': {
       const holder = { name, eachMs: eachMs ?? amount, perSecond: count ?? amount, held: amount }
       return holderText(
@@ -296,7 +333,7 @@ function innocentText({ amount, measure = 'time', what, work }: Innocent, facts:
   }
   const [before, now] = [amount.before, amount.now].map((one) => accountAmount(measure, one))
   const past = before === now ? 'as before' : `and ${before} before`
-  const operations = work === undefined ? '' : operationsOf(workOf(work))
+  const operations = work === undefined ? '' : operationsText(work, facts)
   const texts = {
     child:
       measure === 'time'

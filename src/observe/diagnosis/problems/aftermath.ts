@@ -5,7 +5,7 @@
  */
 import { type Finding, vagueness, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import { isDegradation } from '../../../core/wire/index.ts'
-import type { RootCause } from '../doctor/root-causes.ts'
+import type { RootCause } from '../causes/root-causes.ts'
 import { EndedCauses } from './ended-causes.ts'
 import { findingId } from './problem-id.ts'
 

@@ -4,7 +4,7 @@
  */
 
 import type { Finding } from '../../../core/telemetry/index.ts'
-import { EVIDENCE_MAX, type RootCause } from '../doctor/root-causes.ts'
+import { EVIDENCE_MAX, type RootCause } from '../causes/root-causes.ts'
 
 /** Minimum size of a group. Fewer findings are listed individually. */
 const GROUP_SIZE_MIN = 10

@@ -3,7 +3,7 @@
  * intervals, so it may report the failures of a short outage only when that outage is over.
  */
 import { type Finding, faultText, vagueness } from '../../../core/telemetry/index.ts'
-import { rootCauses } from '../doctor/root-causes.ts'
+import { rootCauses } from '../causes/root-causes.ts'
 import { findingId } from './problem-id.ts'
 
 interface Seen {

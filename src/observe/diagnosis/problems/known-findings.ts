@@ -14,7 +14,7 @@ import {
 } from '../../../core/telemetry/index.ts'
 import type { Problem } from '../../../core/wire/index.ts'
 import { isFigure } from '../../../core/wire/index.ts'
-import { ALSO_AFFECTS, listed, type RootCause, rootCauses } from '../doctor/root-causes.ts'
+import { ALSO_AFFECTS, listed, type RootCause, rootCauses } from '../causes/root-causes.ts'
 import { type Crowd, crowded } from './crowds.ts'
 import { findingId } from './problem-id.ts'
 
@@ -121,6 +121,7 @@ function knownFinding(
       ...causes.map(({ finding: cause }) => `the facts of several nodes add: ${cause.summary}`),
       ...problem.consequences.map((one) => `${ALSO_AFFECTS}: ${one.summary}`),
     ],
+    ...(problem.path && { path: problem.path, origin: problem.origin }),
     ...(problem.waits && { waits: problem.waits }),
     remedy,
     command,

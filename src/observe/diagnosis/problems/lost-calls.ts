@@ -2,15 +2,10 @@
  * Charges the calls that keep failing at a node to the finding that explains them. A rule says only
  * why calls fail, so it needs no knowledge of how many do.
  */
-import {
-  causesAmong,
-  type Finding,
-  faults,
-  findingKey,
-  type Harm,
-} from '../../../core/telemetry/index.ts'
+import { type Finding, faults, findingKey, type Harm } from '../../../core/telemetry/index.ts'
 import { isFigure } from '../../../core/wire/index.ts'
 import type { FailureStreak } from '../../recording/index.ts'
+import { causesAmong } from '../causes/finding-walk.ts'
 
 /** All calls of a function also fail for a moment while its only node restarts. */
 const STREAK_SECONDS_MIN = 20
@@ -25,17 +20,16 @@ export function withLostCalls(
   if (lasting.length === 0 || findings.length === 0) return findings
   const effects = new Map(lasting.map((streak) => [streak, asEffect(streak, nodeId)]))
   const all = [...findings, ...effects.values()]
-  const byKey = new Map(all.map((one) => [findingKey(one), one]))
-  const causeOf = causesAmong(byKey)
+  const causeOf = causesAmong(new Map(all.map((one) => [findingKey(one), one])).values())
   // An unknown name is no typo if another finding, such as a refused link, explains it.
-  const isExplained = (key: string): boolean =>
-    byKey.get(key)?.code === 'function_unknown' && causeOf.has(key)
+  const isExplained = (one: Finding): boolean => one.code === 'function_unknown' && causeOf.has(one)
   const harms = new Map<string, Harm>()
   for (const [{ count, isDoubtful, lastAt, name, since }, effect] of effects) {
     // If only another node knows the cause, the alert about these calls leads to it.
     const alert = findings.find((one) => isFigure(one) && isAlertAbout(one, name))
-    const key = causeOf.get(findingKey(effect)) ?? (alert && findingKey(alert))
-    if (key === undefined || (isDoubtful && !isExplained(key))) continue
+    const cause = causeOf.get(effect) ?? alert
+    if (cause === undefined || (isDoubtful && !isExplained(cause))) continue
+    const key = findingKey(cause)
     if (count > (harms.get(key)?.count ?? 0))
       harms.set(key, { share: 1, count, seconds: lastAt - since, isOfOneNode: true })
   }

@@ -10,7 +10,7 @@
  * turns out to be caused by another is no longer listed, and its id then resolves to its cause.
  */
 
-import { type Cancel, copiedText, type Env } from '../../../core/base/index.ts'
+import { type Cancel, copiedText, type Env, identityOf } from '../../../core/base/index.ts'
 import type { ErasedErrors } from '../../../core/telemetry/index.ts'
 import {
   type AcknowledgementTerms,
@@ -21,15 +21,16 @@ import {
   latestTime,
   timeAfter,
   verdictOf,
+  withoutDoubt,
   withTraces,
 } from '../../../core/telemetry/index.ts'
 import type { FabricHealth, Problem, Silence } from '../../../core/wire/index.ts'
 import { isFigure, rankOf, SEVERITIES } from '../../../core/wire/index.ts'
+import { type RootCause, rootCauses } from '../causes/root-causes.ts'
 import { withOnset } from '../detectors/wording.ts'
-import { type RootCause, rootCauses } from '../doctor/root-causes.ts'
 import { KnownChains } from '../waits/known-chains.ts'
 import { Aftermath } from './aftermath.ts'
-import { crowded } from './crowds.ts'
+import { type Crowd, crowded } from './crowds.ts'
 import { impactOf } from './impact.ts'
 import { findingId, problemId, readProblemId } from './problem-id.ts'
 
@@ -37,6 +38,12 @@ export type ProblemHealth = Pick<
   FabricHealth,
   'status' | 'since' | 'known_since' | 'critical' | 'warnings' | 'last_problem'
 >
+
+/** What the book makes a problem of. */
+export interface ListedRoot extends Crowd {
+  /** It covers all consequences, also if another node gives only the first ones. */
+  readonly impact: string | undefined
+}
 
 interface Entry {
   problem: Problem
@@ -75,7 +82,7 @@ export const FLICKER_SECONDS = 300
 const PAUSE_SECONDS = 15
 const PRESENT_MAX = 500
 const PAST_MAX = 1_000
-const CONSEQUENCES_MAX = 50
+export const CONSEQUENCES_MAX = 50
 const NODES_MAX = 100
 const TEXT_MAX = 2_000
 /** Two nodes are assumed to notice the same fault within this time of each other. */
@@ -96,6 +103,7 @@ export class ProblemBook {
   #explained = new Map<string, { readonly entry: Entry; readonly cause: string }>()
   /** Maps each listed finding to its problem, which may be a group covering several nodes. */
   #listed = new Map<string, Entry>()
+  #roots: readonly ListedRoot[] = []
   readonly #chains = new KnownChains()
   readonly #aftermath = new Aftermath()
   /** The ended problems, in the order in which they ended. */
@@ -120,13 +128,22 @@ export class ProblemBook {
     this.#statusSince = this.#knownSince
   }
 
-  /** Updates the problems from the complete set of current findings of all nodes. */
-  update(findings: readonly Finding[]): void {
+  /** What the current problems were made of. */
+  get roots(): readonly ListedRoot[] {
+    return this.#roots
+  }
+
+  /**
+   * Updates the problems from the complete set of current findings of all nodes.
+   * @param given The {@link roots} of another book, which stand for the findings that it has.
+   */
+  update(findings: readonly Finding[], given: readonly ListedRoot[] = []): void {
     const now = this.#clock.wall()
+    this.#roots = this.#rootCauses(this.#chains.attach(findings, now), given)
     const seen = new Map<string, Entry>()
     /** Maps each finding to the finding that now explains or includes it. */
     const causes = new Map<string, string>()
-    for (const { members, ...root } of this.#rootCauses(this.#chains.attach(findings, now))) {
+    for (const { members, ...root } of this.#roots) {
       const idPrefix = findingId(root.finding)
       const entry =
         this.#present.get(idPrefix) ??
@@ -203,7 +220,7 @@ export class ProblemBook {
   }
 
   eraseErrors(erased: ErasedErrors): void {
-    erased.eraseIn([this.#present, this.#explained, this.#past])
+    erased.eraseIn([this.#present, this.#explained, this.#past, this.#roots])
   }
 
   find(id: string): Problem | undefined {
@@ -390,13 +407,17 @@ export class ProblemBook {
     return !isFigure(finding) && (this.#present.has(id) || this.#explained.has(id))
   }
 
-  #rootCauses(findings: readonly Finding[]): ReturnType<typeof crowded> {
+  #rootCauses(findings: readonly Finding[], given: readonly ListedRoot[]): ListedRoot[] {
     const now = this.#clock.wall()
     const roots = rootCauses(findings)
-    this.#aftermath.update(findings, roots, now)
-    return crowded(roots)
-      .filter((one) => this.#isEstablished(one) || !this.#aftermath.includes(one.finding, now))
-      .slice(0, PRESENT_MAX)
+    this.#aftermath.update(findings, [...given, ...roots], now)
+    const found = crowded(roots).filter(
+      (one) => this.#isEstablished(one) || !this.#aftermath.includes(one.finding, now),
+    )
+    return [...given, ...found.map((one) => ({ ...one, impact: impactOf(one) }))].slice(
+      0,
+      PRESENT_MAX,
+    )
   }
 
   #entryAt(id: string): Entry | undefined {
@@ -430,7 +451,7 @@ function worstSeverity(before: Problem | undefined, severity: Problem['severity'
 }
 
 function entryOf(
-  { consequences, finding }: RootCause,
+  { consequences, finding, impact, ...place }: Omit<ListedRoot, 'members'>,
   members: readonly Finding[],
   known: Entry | undefined,
   now: number,
@@ -449,7 +470,6 @@ function entryOf(
   // The last findings of a problem often come after its work has got free.
   const isRecent = now - (before?.waits?.at ?? 0) <= FLICKER_SECONDS
   const waits = finding.waits ?? (isRecent ? before?.waits : undefined)
-  const impact = impactOf({ consequences, finding })
   const problem: Problem = {
     id,
     code: finding.code,
@@ -458,7 +478,7 @@ function entryOf(
     ...(impact && { impact: copiedText(impact, TEXT_MAX) }),
     summary: copiedText(finding.summary, TEXT_MAX),
     ...(waits && { waits }),
-    remedy: copiedText(finding.remedy, TEXT_MAX),
+    remedy: copiedText(remedyOf(finding), TEXT_MAX),
     command: copiedText(finding.command, TEXT_MAX),
     investigate_command: commands.investigate(id),
     ...(finding.machine !== undefined && { machine: copiedText(finding.machine, TEXT_MAX) }),
@@ -466,6 +486,7 @@ function entryOf(
     subjects: finding.subjects,
     ...(finding.work && { work: finding.work }),
     ...relatedWorkAmong([finding, ...consequences]),
+    ...place,
     ...(finding.profile !== undefined && { profile: copiedText(finding.profile, TEXT_MAX) }),
     since,
     last_at: now,
@@ -554,12 +575,17 @@ function tracesAmong(all: readonly (Pick<Finding, 'traces'> | undefined)[]): Pro
 function asConsequence(finding: Finding): Problem['consequences'][0] {
   const { code, subjects, summary, work } = finding
   if (work === undefined) return { code, summary, subjects }
-  const { kind, name, operation } = work
+  const { operation } = work
   return {
     code,
     summary,
     subjects,
-    work: { kind, name, ...(operation && { operation }) },
+    work: { ...identityOf(work), ...(operation && { operation }) },
     ...relatedWorkAmong([finding]),
   }
+}
+
+/** A change that came just before the problem is a lead, so the cause is not called unknown. */
+function remedyOf({ afterChange, remedy }: Finding): string {
+  return afterChange === undefined ? remedy : withoutDoubt(remedy)
 }

@@ -12,7 +12,7 @@ import { affectedValues, type Degradation, effectOf, weightsOf } from '../detect
 import { isOfLevel } from '../detectors/levels.ts'
 import { attemptsIn, isSized, MEASURES, type Measure, proportionIn } from '../detectors/measures.ts'
 import { rowsIn, type Scope, type Series } from '../detectors/slices.ts'
-import { countOf, isExecuted, type Rollout, type TimedRow } from './rollout.ts'
+import { countOf, isExecuted, REQUESTS, type Rollout, type TimedRow } from './rollout.ts'
 
 /**
  * `undecided` means that only processes which are still warming up have shown the effect, or that
@@ -45,14 +45,6 @@ const CONTINUED_SHARE = 0.5
  * Only the busiest callers of stopped work are examined, because each costs a pass over all rows.
  */
 const CALLERS_MAX = 20
-/** The operations whose rows have the release of the process that asked for them. */
-const REQUESTS: ReadonlySet<string | undefined> = new Set([
-  'send',
-  'publish',
-  'start',
-  'signal',
-  'acquire',
-])
 
 const REMOTE_KINDS: ReadonlySet<string> = new Set(['dependency', 'database'])
 
@@ -136,7 +128,7 @@ export class Blamer {
     const measure = measureOf(degradation)
     if (measure === undefined) return false
     const rows = this.#rowsIn(degradation)
-    const others = rows.filter((row) => row.at >= since && isControl(row, release))
+    const others = this.#rollout.controlAmong(rows).filter(({ at }) => at >= since)
     if (others.length === 0) return false
     const healthy = rows.filter(({ at }) => at < since)
     // The interval of the onset is affected only in part, so it understates the fault.
@@ -159,7 +151,7 @@ export class Blamer {
     const { series, since } = degradation
     const measure = measureOf(degradation)
     const rows = this.#rowsIn(degradation)
-    const others = rows.filter((row) => isControl(row, release))
+    const others = this.#rollout.controlAmong(rows)
     const own = rows.filter(({ at, labels }) => at >= since && labels.release === release)
     if (measure === undefined || others.length === 0 || own.length === 0) return false
     const lastAt = Math.min(since, this.#rollout.sharedUntil()) - CONTROL_SECONDS
@@ -182,7 +174,7 @@ export class Blamer {
 
   #rowsIn({ scope, series }: Degradation): readonly TimedRow[] {
     const rows = this.#rollout.rowsOf(series)
-    const isOfRequester = scope?.label === 'caller' || scope?.label === 'key'
+    const isOfRequester = ['caller', 'key', 'service'].includes(scope?.label ?? '')
     return isOfRequester ? (rowsIn(rows, scope) as TimedRow[]) : rows
   }
 
@@ -294,16 +286,6 @@ function measureOf(degradation: Degradation): Measure | undefined {
   const { symptom } = degradation
   if (isOfLevel(degradation) || symptom === 'wait') return undefined
   return MEASURES.find(({ name }) => name === symptom)
-}
-
-/**
- * Whether a row shows how another release fares. Lost calls have no release, and the requests of
- * clients may have been served by any.
- */
-export function isControl({ cell, labels }: WorkRow, release: string): boolean {
-  if (labels.release === release) return false
-  if (REQUESTS.has(labels.operation) && labels.caller === undefined) return false
-  return labels.release !== undefined || cell.count > 0
 }
 
 /** Returns the work that gives rise to a row's work, if that is measured. */

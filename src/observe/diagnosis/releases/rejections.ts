@@ -18,7 +18,6 @@ import {
   type Blame,
   Blamer,
   CONTROL_OPERATIONS,
-  isControl,
   isWorse,
   latestOf,
   latestOperations,
@@ -85,7 +84,7 @@ function blameFor(
   { latest, rows, series }: Suspect,
   degradation: Degradation | undefined,
 ): Blame {
-  const control = rows.filter((row) => isControl(row, rollout.release))
+  const control = rollout.controlAmong(rows)
   const last = latestOperations(control, CONTROL_OPERATIONS, 1)
   const past = control.filter(({ at }) => at < rollout.firstAt)
   const isAlike = (some: readonly TimedRow[]) =>
@@ -107,11 +106,11 @@ function suspectsOf(rollout: Rollout, series: Series): Suspect[] {
   const byCaller = Map.groupBy(all, ({ labels }) => labels.caller)
   const ofGoneCallers = [...byCaller.values()].filter((rows) => !rows.some(isOwn))
   return [...byCaller].flatMap(([caller, ofCaller]) => {
-    const { answers } = mergeCells(ofCaller.filter(isOwn).map(({ cell }) => cell))
+    const merged = mergeCells(ofCaller.filter(isOwn).map(({ cell }) => cell))
     const isNew = !ofCaller.some(isPast)
     const predecessors = (isNew ? ofGoneCallers : [ofCaller]).map((rows) => rows.filter(isPast))
     // Misses count only by the time or the failures that they cause.
-    const kinds = negativeKinds(answers).filter((one) => (isNew ? INVALID.test(one) : !isMiss(one)))
+    const kinds = negativeKinds(merged).filter((one) => (isNew ? INVALID.test(one) : !isMiss(one)))
     return kinds.flatMap((kind) => {
       // A new or renamed caller is compared with all earlier callers.
       const chosen = isNew
@@ -139,7 +138,7 @@ function wasUsual(kind: string, callers: readonly (readonly TimedRow[])[]): bool
 }
 
 function asFailures(row: TimedRow, kind: string): TimedRow {
-  const { bad, total } = proportionOf(kind, row.cell.answers)
+  const { bad, total } = proportionOf(kind, row.cell)
   const { caller: _, ...labels } = row.labels
   return { ...row, labels, cell: { count: total, ...(bad > 0 && { failures: bad }) } }
 }

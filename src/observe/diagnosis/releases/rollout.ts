@@ -3,7 +3,7 @@ import { callerLabel } from '../../../core/base/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import { OTHER_WORK, type WorkChange, type WorkRow } from '../../../core/wire/index.ts'
 import type { Series } from '../detectors/slices.ts'
-import { seriesKey } from '../detectors/work-judge.ts'
+import { seriesKey, seriesOf } from '../detectors/work-judge.ts'
 
 export interface TimedRow extends WorkRow {
   /** The start of the row's interval, in Unix seconds. */
@@ -23,6 +23,14 @@ export interface RolloutHistory {
   readonly omitted?: ReadonlySet<number>
 }
 
+/** The operations whose rows have the release of the process that asked for them. */
+export const REQUESTS: ReadonlySet<string | undefined> = new Set([
+  'send',
+  'publish',
+  'start',
+  'signal',
+  'acquire',
+])
 /** Kubernetes waits up to five minutes before it restarts a process that keeps crashing. */
 const PAUSE_SECONDS_MAX = 330
 
@@ -47,8 +55,18 @@ export function isExecuted({ kind, labels: { operation } }: WorkRow): boolean {
   return kind === 'call' || kind === 'route' ? operation === undefined : operation === 'handle'
 }
 
-export function keyOf({ kind, labels: { operation }, name }: WorkRow): string {
-  return seriesKey({ kind, name, operation })
+/**
+ * Whether a row shows how another release fares. Lost calls have no release, and the requests of
+ * clients may have been served by any.
+ */
+function isControl({ cell, labels }: WorkRow, release: string): boolean {
+  if (labels.release === release) return false
+  if (REQUESTS.has(labels.operation) && labels.caller === undefined) return false
+  return labels.release !== undefined || cell.count > 0
+}
+
+export function keyOf(row: WorkRow): string {
+  return seriesKey(seriesOf(row))
 }
 
 export function countOf(rows: readonly WorkRow[]): number {
@@ -65,6 +83,8 @@ export class Rollout {
   readonly own: readonly TimedRow[]
   readonly previous: string | undefined
   readonly #warmUpSeconds: number
+  /** The services whose nodes have recorded the work and the starts of the release. */
+  readonly #services: ReadonlySet<string | undefined>
   readonly #bySeries: ReadonlyMap<string, readonly TimedRow[]>
   readonly #subjects: ReadonlySet<string>
 
@@ -78,6 +98,7 @@ export class Rollout {
       .sort((a, b) => a.at - b.at)
     this.own = rows.filter(({ at, labels }) => labels.release === release && at >= this.firstAt)
     this.#warmUpSeconds = warmUpSeconds
+    this.#services = new Set([...this.own, ...this.starts].map(({ labels }) => labels.service))
     this.#bySeries = Map.groupBy(rows, keyOf)
     this.previous = this.#findPrevious()
     const inherited = rows.filter(({ labels }) => this.isOfEither(labels.release))
@@ -101,8 +122,19 @@ export class Rollout {
     return this.#subjects.has(callerLabel(series))
   }
 
-  rowsOf({ kind, name, operation }: Series): readonly TimedRow[] {
-    return this.#bySeries.get(seriesKey({ kind, name, operation })) ?? []
+  rowsOf(series: Series): readonly TimedRow[] {
+    return this.#bySeries.get(seriesKey({ ...series, reason: undefined })) ?? []
+  }
+
+  /**
+   * Returns the rows that show how other releases fare. Those of other services count only where
+   * this service has none, so that they can reveal a shared outage, but cannot hide one.
+   */
+  controlAmong(rows: readonly TimedRow[]): TimedRow[] {
+    const control = rows.filter((row) => isControl(row, this.release))
+    const ofService = control.filter((row) => this.#isOfService(row))
+    const lastAt = ofService.at(-1)?.at ?? Number.NEGATIVE_INFINITY
+    return control.filter((row) => row.at > lastAt || this.#isOfService(row))
   }
 
   /** Returns how much of the time from `since` until the rollout the history covers. */
@@ -122,7 +154,7 @@ export class Rollout {
     return [...this.#bySeries.values()]
       .map((rows) => rows[0] as TimedRow)
       .filter(({ name }) => name !== OTHER_WORK)
-      .map(({ kind, labels: { operation }, name }) => ({ kind, name, operation }))
+      .map(seriesOf)
   }
 
   /** Whether the process that did a row's work had finished its warm-up before the interval. */
@@ -152,16 +184,22 @@ export class Rollout {
     return (last?.at ?? this.history.startedAt) + this.#warmUpSeconds
   }
 
-  /** Prefers the release that last did the same work, since a fabric may have several services. */
+  /** A handler is recorded by the node with its queue, which may be of any service. */
+  #isOfService({ labels: { operation, service } }: TimedRow): boolean {
+    const isUnknown = service === undefined || this.#services.has(undefined)
+    return isUnknown || operation === 'handle' || this.#services.has(service)
+  }
+
+  /** Prefers the release that last did the same work, since one service may have several roles. */
   #findPrevious(): string | undefined {
     const executed = new Set(this.own.filter(isExecuted).map(keyOf))
     const earlier = this.history.rows.filter(
       ({ at, cell, labels }) =>
         at <= this.firstAt && cell.count > 0 && labels.release !== this.release,
     )
-    const same = earlier.filter(
-      executed.size === 0 ? isExecuted : (row) => executed.has(keyOf(row)),
-    )
+    const same = earlier
+      .filter((row) => this.#isOfService(row))
+      .filter(executed.size === 0 ? isExecuted : (row) => executed.has(keyOf(row)))
     const last = same.filter(({ at }) => at === same.at(-1)?.at).map(({ labels }) => labels.release)
     // Just after a rollback, two releases share the last interval, and the later start decides.
     const [start] = this.history.changes

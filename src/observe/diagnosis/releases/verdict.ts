@@ -5,8 +5,9 @@
  * Start reading here. `rollout.ts` describes the rollout, and `blame.ts` decides which of the
  * degradations the release has caused.
  */
+
 import { setImmediate } from 'node:timers/promises'
-import { callerLabel, counted } from '../../../core/base/index.ts'
+import { callerLabel, counted, identityOf } from '../../../core/base/index.ts'
 import { type Finding, restartLoop, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import type {
   NodeRow,
@@ -15,9 +16,10 @@ import type {
   ReleaseFinding,
   ReleaseQuestion,
 } from '../../../core/wire/index.ts'
+import { hasServices } from '../../../core/wire/index.ts'
+import { findingsAbout } from '../causes/degradation-findings.ts'
 import { BASELINE_OPERATIONS_MIN } from '../detectors/baselines.ts'
 import { affectedValues, type Degradation } from '../detectors/degradation.ts'
-import { findingsAbout } from '../detectors/degradation-findings.ts'
 import { isUnconfirmed, lostSecondsOf } from '../detectors/harm.ts'
 import { FAILURES, TIME } from '../detectors/measures.ts'
 import type { Series } from '../detectors/slices.ts'
@@ -28,7 +30,6 @@ import { omittedPeriod, withoutEarlierReleases } from './baseline.ts'
 import {
   Blamer,
   CONTROL_OPERATIONS,
-  isControl,
   isWorse,
   latestOf,
   latestOperations,
@@ -93,7 +94,9 @@ export async function judgeRelease(
   const rejections = Object.groupBy(await rejectionsIn(rollout, replay), ({ blame }) => blame)
   const { other = [], release: rejected = [], undecided = [] } = rejections
   const blamer = new Blamer(rollout, degradations)
-  const found = [...findingsAbout(degradations, NO_NAMES)]
+  const found = [
+    ...findingsAbout(degradations, { ...NO_NAMES, hasServices: hasServices(facts.nodes) }),
+  ]
     .map(([finding, degradation]) => ({
       finding,
       degradation,
@@ -138,7 +141,7 @@ export async function judgeRelease(
       .slice(0, LISTED_MAX),
     not_compared: (hasPredecessor(rollout) ? rareSeries(rollout) : [])
       .slice(0, LISTED_MAX)
-      .map(({ kind, name }) => ({ kind, name })),
+      .map(identityOf),
   }
 }
 
@@ -159,7 +162,8 @@ async function degradationsIn(
     found = judge.judge({ start, rows: byInterval.get(start) ?? [], isComplete: () => isComplete })
     if (start > from && (start - from) % BATCH_SECONDS === 0) await setImmediate()
   }
-  return found
+  // A verdict may roll a release back, so it waits until the harm has lasted.
+  return found.filter(({ isEarly }) => !isEarly)
 }
 
 function processFaults(rollout: Rollout, { nodes, problems }: ReleaseFacts): ReleaseFinding[] {
@@ -256,7 +260,7 @@ function suspectedSeries(
   const isSlow = (series: Series): boolean =>
     isWorse(TIME, latestOf(warmOf(series)), pastOf(series))
   const isFailing = (series: Series): boolean => {
-    const control = rollout.rowsOf(series).filter((row) => isControl(row, release))
+    const control = rollout.controlAmong(rollout.rowsOf(series))
     // Failures that are not held against the release are compared with how the others fared last.
     const usual = failing.has(seriesKey(series))
       ? latestOperations(control, CONTROL_OPERATIONS, 1)
@@ -302,5 +306,5 @@ function rareSeries(rollout: Rollout): Series[] {
 }
 
 function listed({ code, since = 0, summary, work }: Finding): ReleaseFinding {
-  return { code, summary, work: work ? { kind: work.kind, name: work.name } : null, since }
+  return { code, summary, work: work ? identityOf(work) : null, since }
 }

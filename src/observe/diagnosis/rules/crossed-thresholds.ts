@@ -126,6 +126,7 @@ function effectsOf({ alert, by }: Crossed): Fault[] {
     ending === 'slow' ? faults.timingOut(calls) : faults.failing(calls),
     ...(ending === 'error' ? [] : [faults.delayed(calls)]),
     ...needed.flatMap((id) => [faults.nodeUnavailable(id), faults.linkBroken(node, id)]),
+    ...(ending === 'error' ? [faults.thrown(alert.message)] : []),
     ...(contributor.is_storage ? [faults.storageFailing(node)] : []),
     ...(hasWaited && ending !== 'error' ? [faults.waitingForPeers(node)] : []),
   ]

@@ -79,12 +79,49 @@ function remedyOfFailure(by: NodeFacts, dial: PeerDialFacts): string | undefined
     : undefined
 }
 
+/** Reports a replica that has no credential for a configured peer, such as another cluster. */
+export const seedNeedsCredential = rule({
+  code: 'peer_refused',
+  find: (exam: Examination) => unreachedSeeds(exam).filter(lacksCredential),
+  severity: 'warning',
+  node: ({ by }) => by.node_id,
+  subject: ({ peer }) => peer.node_id,
+  summary: ({ by, dial }) =>
+    `Node ${by.node_id} has no credential for its configured peer ${dial.url}, which answers but is not a replica in its database.`,
+  subjects: ({ by, dial, peer }) => [
+    subjects.node(by.node_id),
+    subjects.node(peer.node_id, dial.url),
+  ],
+  evidence: ({ by, dial }) => [
+    `${by.node_id}: ${dial.failures} dials failed in a row, the last: ${lastError(dial)}`,
+  ],
+  remedy:
+    'On the nodes of both sides, set peer_auth_token to one secret, and add that secret to peer_auth_tokens. Only the replicas of one cluster admit each other through their database.',
+  command: ({ peer }) => commands.explainPeer(peer.node_id),
+  // The node has never learned what that peer offers.
+  causes: ({ by, peer }) => [
+    ...causesOfSolitude(by),
+    faults.catalogIncomplete(by.node_id),
+    faults.nodeUnavailable(peer.node_id),
+  ],
+})
+
+function unreachedSeeds(exam: Examination): FailedDials[] {
+  return failedDials(exam).filter(
+    ({ dial }) => dial.source === 'seed' && dial.successes_total === 0,
+  )
+}
+
+function lacksCredential({ dial }: FailedDials): boolean {
+  return dial.failure?.code === 'no_credential'
+}
+
 /** Reports a configured peer that has never been reached. */
 export const seedUnreachable = rule({
   code: 'seed_unreachable',
   find: (exam: Examination) =>
-    failedDials(exam)
-      .filter(({ dial }) => dial.source === 'seed' && dial.successes_total === 0)
+    unreachedSeeds(exam)
+      .filter((failed) => !lacksCredential(failed))
       .map((failed) => ({ ...failed, certificate: certificateProblemIn(failed.dial) })),
   severity: ({ by }) => (isAlone(by) ? 'critical' : 'warning'),
   node: ({ by }) => by.node_id,

@@ -51,7 +51,7 @@ export const failingFunctions = rule({
   evidence: ({ by, failing }) => [failureLine(by, failing)],
   remedy: ({ failing: { because, error, name } }) =>
     because === undefined
-      ? `${remedyForError(error) ?? UNKNOWN_ERROR} If '${name}' worked in the previous release, roll back to it.`
+      ? (remedyForError(error) ?? UNKNOWN_ERROR)
       : `Find out why '${because}' does not work: '${name}' calls it, and passes on its failure.`,
   command: ({ failing }) => commands.workShow(callsOf(failing.name)),
   work: ({ failing }) => callsOf(failing.name),
@@ -69,9 +69,19 @@ export const failingFunctions = rule({
         : undefined,
     perSecond: failuresPerSecond(failing),
   }),
-  causes: ({ failing }) => [faults.callsFailing(failing.name)],
-  effects: ({ failing: { because, name } }) => [
-    ...(because === undefined ? [] : [faults.callsFailing(because)]),
+  causes: ({ failing: { because, error, name } }) => [
+    faults.callsFailing(name),
+    ...(because === undefined ? [faults.thrown(error)] : []),
+  ],
+  effects: ({ failing: { because, error, name } }) => [
+    // A function that floods another is the origin of the errors that it passes on.
+    ...(because === undefined
+      ? []
+      : [
+          faults.repeated({ kind: 'call', name }),
+          faults.callsFailing(because),
+          faults.thrown(error),
+        ]),
     faults.callsTraced('failing', name),
   ],
 })

@@ -4,7 +4,7 @@ import type { Rule } from '../../../core/telemetry/index.ts'
 import { certificateExpired, certificateExpiring } from './certificates.ts'
 import { credentialRefused, nodeRefused, pythonNodeRefused } from './credentials.ts'
 import { queueLeft, subscriberLeft } from './departed-receivers.ts'
-import { linkMissing, linkSilent, seedUnreachable } from './dials.ts'
+import { linkMissing, linkSilent, seedNeedsCredential, seedUnreachable } from './dials.ts'
 import { functionTaken, queueAway, serviceAway } from './lost-queues-and-services.ts'
 import { monitoringUnreachable } from './monitoring.ts'
 import { nameShared, releasesMixed } from './names-and-releases.ts'
@@ -25,6 +25,7 @@ export const peerRules: readonly Rule[] = [
   certificateExpired,
   certificateExpiring,
   credentialRefused,
+  seedNeedsCredential,
   seedUnreachable,
   linkMissing,
   linkSilent,

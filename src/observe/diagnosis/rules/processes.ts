@@ -139,7 +139,7 @@ export const blockedLoops = rule({
     if (cause !== undefined) return cause.remedy
     const [suspect] = functionsIn(stalls)
     return suspect === undefined
-      ? 'Find the function that blocks the event loop, and run it in a worker thread: register it as { module, export }. Check the machine for swapping and CPU limits.'
+      ? 'Find the function that blocks the event loop, and move it to a worker thread. Check the machine for swapping and CPU limits.'
       : `Run '${suspect}' in a worker thread: register it as { module, export }.`
   },
   command: commands.workShow(EVENT_LOOP),

@@ -110,7 +110,7 @@ export const nodeFrozen = rule({
   subjects: ({ isKnown, node }) => (isKnown ? [subjects.node(node)] : []),
   evidence: ({ evidence }) => evidence,
   remedy:
-    'Find what blocks it (a long synchronous function, a debugger, swapping). Run such a function in a worker: register it as { module, export }. If the process has been suspended, kill -CONT resumes it.',
+    'Find what blocks it (a long synchronous function, a debugger, swapping). Move such a function to a worker thread. If the process has been suspended, kill -CONT resumes it.',
   command: ({ node }) => commands.explainPeer(node),
   causes: ({ exam, node }) => [
     faults.nodeUnavailable(node),

@@ -74,6 +74,7 @@ function startOf(graph: WaitGraph, stuck: StuckWork): Member[] {
   return graph
     .activities()
     .filter((one) => one.kind === kind && one.name === name && one.reason === reason)
+    .filter(({ service = stuck.service }) => service === (stuck.service ?? service))
     .map((one) => member(one))
     .filter(({ activity, wait }) => wait !== undefined || !activity.has_ended)
 }

@@ -43,7 +43,7 @@ export function wordedChain({ at, isPartial }: WaitGraph, followed: FollowedWait
       summary: capitalized(`${heldBy ? `${heldBy} ${who}, which` : who} ${predicate}.`),
     }
   })
-  const { predicate, who } = wordsOf(last, end)
+  const { predicate, who } = wordsOf(last, end, stages.at(-2)?.[0]?.wait?.text)
   const { activity, wait } = typicalOf(last)
   const ending = links.at(-1) as WaitLink
   // Work that waits in the same places gets the same one of them, whichever wait is the oldest.
@@ -69,7 +69,14 @@ function isCause(end: End, wait: OpenWait | undefined, ms: number): boolean {
   return wait.is_fault ?? (!isCutShort && ms >= CAUSE_MS_MIN.edge)
 }
 
-function wordsOf(members: readonly Member[], end: End): { who: string; predicate: string } {
+/**
+ * @param held What the stage before waits for, if the sentence does not follow that stage's own.
+ */
+function wordsOf(
+  members: readonly Member[],
+  end: End,
+  held?: string,
+): { who: string; predicate: string } {
   const activities = [...new Set(members.map(({ activity }) => activity))]
   const { activity, wait } = members[0] as Member
   const [has, it] = countOf(activities) === 1 ? ['has', 'it'] : ['have', 'they']
@@ -79,7 +86,7 @@ function wordsOf(members: readonly Member[], end: End): { who: string; predicate
   const predicates: Record<End, string> = {
     edge: `${has} waited ${time} for ${wait?.text}`,
     circle: `${has} waited ${time} for ${wait?.text} too, so the waits form a circle`,
-    leak: `${has} ended, but ${has} not released what ${it} took ${time} ago`,
+    leak: `${has} ended, but ${has} not released what ${it} took ${time} ago${held === undefined ? '' : `: ${held}`}`,
     holder: activity.state
       ? `${has} been ${activity.state} for ${time}`
       : `${has} been running for ${time}, and ${has} no wait that is measured`,

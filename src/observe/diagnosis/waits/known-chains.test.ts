@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import type { Finding } from '../../../core/telemetry/index.ts'
 import type { WaitChain } from '../../../core/wire/index.ts'
-import { rootCauses } from '../doctor/root-causes.ts'
+import { rootCauses } from '../causes/root-causes.ts'
 import { chainAfter, KnownChains } from './known-chains.ts'
 import { withChain } from './with-chain.ts'
 

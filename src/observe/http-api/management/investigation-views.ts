@@ -13,6 +13,8 @@ export interface InvestigationQuestion {
   readonly kind?: WorkKind | undefined
   /** Without a kind, it may also be the id of a problem or of a run. */
   readonly name?: string | undefined
+  /** It is needed if several services have a route of that name. */
+  readonly service?: string | undefined
   /** One run of that workflow, or one job of that queue. */
   readonly id?: string | undefined
   /** The onset, in Unix seconds. */

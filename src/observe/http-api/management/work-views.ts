@@ -30,6 +30,7 @@ export interface WorkFilter extends FurtherWork {
   readonly kind?: WorkKind | undefined
   readonly name?: string | undefined
   readonly cluster?: string | undefined
+  readonly service?: string | undefined
   /** The name of a node. */
   readonly node?: string | undefined
   readonly program?: string | undefined
@@ -38,7 +39,11 @@ export interface WorkFilter extends FurtherWork {
 export interface WorkViews {
   summaries(filter: WorkFilter, range: TimeRange, by?: WorkSplit): Answer<'/work'>
   series(filter: WorkFilter, range: TimeRange, by?: WorkSplit): Answer<'/work/series'>
-  graph(range: TimeRange, further?: FurtherWork): Answer<'/work/graph'>
+  graph(
+    range: TimeRange,
+    further?: FurtherWork,
+    options?: { readonly withMap?: boolean },
+  ): Answer<'/work/graph'>
   /** @param withPrivate Whether the reader may see settings and the actions of operators. */
   changes(range: TimeRange, withPrivate: boolean): Answer<'/work/changes'>
   /**

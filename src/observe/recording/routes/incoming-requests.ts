@@ -14,11 +14,13 @@ import {
   type Cancel,
   closeScope,
   enterScope,
+  isOpenTelemetryRegistered,
   isOwnTraffic,
   type LogScope,
   type Patch,
   sharedPatch,
 } from '../../../core/base/index.ts'
+import { withoutTicket } from '../edges/ticket.ts'
 import { listenTo } from '../listen-to.ts'
 import { lookForSdk } from '../spans/sdk-spans.ts'
 import { ownerOf, wrapMethod } from '../wrap-method.ts'
@@ -98,11 +100,24 @@ function began({ request, response }: RequestStart, names: RouteNames): void {
   lookForSdk()
   const served = new ServedRequest(recorder, names, request)
   requests.set(request, served)
+  if (isOpenTelemetryRegistered()) hideFromTracer(request, served)
   listen(response, 'close', closed)
   if (!recorder.callGraph) return
   enterScope(served)
   // The events of a body come in the context of its connection.
   if (request.method !== 'GET') listen(request, 'end', bodyEnded)
+}
+
+/**
+ * The application's tracer would take a parent that no collector gets for a decision to sample, and
+ * would copy the ticket into all its spans and requests. It reads these headers after this channel.
+ */
+function hideFromTracer({ headers }: IncomingMessage, served: ServedRequest): void {
+  if (served.isParentMadeUp) delete headers.traceparent
+  if (typeof headers.tracestate !== 'string') return
+  const own = withoutTicket(headers.tracestate)
+  if (own === undefined) delete headers.tracestate
+  else headers.tracestate = own
 }
 
 /** The listener must not use up the application's allowance, beyond which Node.js warns. */

@@ -30,6 +30,9 @@ import {
   UNKNOWN_OUTCOME,
   type WorkLabels,
 } from '../../../core/wire/index.ts'
+import { endServerSpan, type HttpTracer } from '../edges/http-spans.ts'
+import { type Arrival, KnownCallers } from '../edges/known-callers.ts'
+import type { Ticket } from '../edges/ticket.ts'
 import { watchReadStacks } from './caught-errors.ts'
 import { unansweredRequests, watchIncomingRequests } from './incoming-requests.ts'
 import { refusedErrorFrames, refusedErrorStack, refusedErrorText } from './refused-error.ts'
@@ -41,6 +44,7 @@ import { UncheckedRoutes } from './unchecked-routes.ts'
 interface RouteOptions {
   readonly callGraph: boolean
   readonly release: string | undefined
+  readonly tracer?: HttpTracer | undefined
 }
 
 interface Ending {
@@ -55,6 +59,10 @@ export class RouteMeters implements RouteRecorder {
   readonly env: Env
   readonly callGraph: boolean
   readonly unchecked: UncheckedRoutes
+  readonly tracer: HttpTracer | undefined
+  readonly callers: KnownCallers
+  /** Returns how long the event loop can have kept a request waiting. A simulation replaces it. */
+  busyMs: () => number = () => this.#work.busyLoop.ms()
   readonly #work: WorkTable
   readonly #series: WorkSeries
   /**
@@ -65,7 +73,8 @@ export class RouteMeters implements RouteRecorder {
   readonly #sites = new Map<string, WorkSite>()
   #stops: readonly Cancel[] = []
 
-  constructor(env: Env, work: WorkTable, { callGraph, release }: RouteOptions) {
+  constructor(env: Env, work: WorkTable, { callGraph, release, tracer }: RouteOptions) {
+    this.tracer = tracer
     this.env = env
     this.callGraph = callGraph
     this.unchecked = new UncheckedRoutes(env)
@@ -73,6 +82,7 @@ export class RouteMeters implements RouteRecorder {
     this.#series = work.series('route')
     this.#refusals = work.series('route', { reason: REFUSED_REQUEST })
     this.#labels = { release }
+    this.callers = new KnownCallers(env.clock, this.#labels)
   }
 
   watchProcess(): void {
@@ -96,14 +106,23 @@ export class RouteMeters implements RouteRecorder {
     let site = this.#sites.get(name)
     if (site === undefined) {
       if (this.#sites.size >= SITES_MAX) this.#sites.clear()
-      site = new WorkSite(callerLabel({ kind: 'route', name }), this.env)
+      site = new WorkSite(
+        callerLabel({ kind: 'route', name, service: this.#work.service }),
+        this.env,
+      )
       this.#sites.set(name, site)
     }
     return site
   }
 
+  admit(ticket: Ticket): Arrival | undefined {
+    return this.callers.admit(ticket, this.busyMs())
+  }
+
   answered(served: ServedRequest, status: number | undefined): void {
     const name = served.nameAfter(status)
+    if (served.span !== undefined)
+      endServerSpan(served.span, name, status, failureText(status, served))
     if (name === undefined) return
     // A refusal is quick, and would make the route look faster than it is.
     if (status !== undefined && status >= 400 && status < 500)
@@ -113,7 +132,9 @@ export class RouteMeters implements RouteRecorder {
     const nowMs = served.now()
     const ms = nowMs - startedMs
     const nestedMs = nested?.unionMs(ms)
-    const meter = this.#series.meter(name, this.#labels)
+    const meter = this.#series.meter(name, this.#labelsOf(served))
+    const waitMs = served.arrival?.waitMs
+    if (waitMs !== undefined && meter.labels.via !== undefined) meter.waited(waitMs)
     const failure = failureText(status, served)
     if (status === undefined) meter.lost('abandoned')
     if (failure === '') meter.done(ms, nestedMs)
@@ -140,7 +161,8 @@ export class RouteMeters implements RouteRecorder {
       cases.keep({ id: served.requestId, ms, error: failure, labels: meter.labels, attributes })
     }
     const isNotable = isCase || isAbandoned || failure !== '' || ms >= EXAMPLE_MS_MIN
-    if (!isNotable && !examples.needsOrdinary('route', name, nested !== undefined, nowMs)) return
+    const isPart = nested !== undefined || served.arrival?.isPart === true
+    if (!isNotable && !examples.needsOrdinary('route', name, isPart, nowMs)) return
     const stack = thrown === undefined ? undefined : stackOf(storedError(thrown))
     const ended = this.#spanOf(served, { name, ms, error: failure, stack, is_refused: false })
     const span = isAbandoned ? { ...ended, is_abandoned: true } : ended
@@ -149,11 +171,15 @@ export class RouteMeters implements RouteRecorder {
 
   brokeOff(served: ServedRequest): void {
     const name = served.nameAfter(undefined) as string
-    this.#series.meter(name, this.#labels).failedLater(thrownText(served.error))
+    this.#series.meter(name, this.#labelsOf(served)).failedLater(thrownText(served.error))
+  }
+
+  #labelsOf({ arrival }: ServedRequest): WorkLabels {
+    return (arrival && this.callers.labelsOf(arrival)) ?? this.#labels
   }
 
   #refused(served: ServedRequest, name: string, refusal: string): void {
-    const meter = this.#refusals.meter(name, this.#labels)
+    const meter = this.#refusals.meter(name, this.#labelsOf(served))
     meter.lost('refused', 1, refusal)
     const thrown = served.error ?? served.logged
     const text = refusedErrorText(thrown)
@@ -194,6 +220,7 @@ export class RouteMeters implements RouteRecorder {
       error,
       // A stream goes on adding steps.
       steps: [...(served.nested?.listed() ?? [])],
+      ...(served.arrival && { step_id: copiedText(served.arrival.ticket.proof) }),
       trace: keptTraceKey(served.traceKey),
       subject: { kind: 'route', name },
       release: this.#labels.release,
@@ -213,7 +240,11 @@ export class RouteMeters implements RouteRecorder {
     const nowMs = this.env.clock.monotonic()
     const open = unansweredRequests(this)
       .filter(({ startedMs }) => nowMs - startedMs > OPEN_MS_MIN)
-      .map((one) => ({ name: one.nameWhileOpen(), labels: this.#labels, sinceMs: one.startedMs }))
+      .map((one) => ({
+        name: one.nameWhileOpen(),
+        labels: this.#labelsOf(one),
+        sinceMs: one.startedMs,
+      }))
     return openLevels('route', open, nowMs)
   }
 }

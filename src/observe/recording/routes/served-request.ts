@@ -10,10 +10,16 @@ import {
   type Env,
   isOwnTraffic,
   type NestedWork,
-  traceIdIn,
+  type TraceContext,
+  type TraceSpan,
+  traceIdOf,
   type WorkScope,
   type WorkSite,
 } from '../../../core/base/index.ts'
+import { isSampled, traceContextOf } from '../../../core/wire/index.ts'
+import { type HttpTracer, serverSpan } from '../edges/http-spans.ts'
+import type { Arrival } from '../edges/known-callers.ts'
+import { type Ticket, ticketIn, withoutTicket } from '../edges/ticket.ts'
 import { GraphqlRequest } from './graphql-request.ts'
 import { mountedRoute, routeOnRequest } from './request-patterns.ts'
 import { OTHER_PATHS, type RouteNames } from './route-names.ts'
@@ -34,7 +40,10 @@ export interface RouteRecorder {
   readonly env: Env
   /** Whether the work that requests start is linked to them. */
   readonly callGraph: boolean
+  readonly tracer: HttpTracer | undefined
   siteOf(name: string): WorkSite
+  /** Returns undefined if the request must be treated like one without a ticket. */
+  admit(ticket: Ticket): Arrival | undefined
   /** @param status It is undefined if the client has left before any answer. */
   answered(served: ServedRequest, status: number | undefined): void
   /** Records the failure of a request whose answer has begun well. */
@@ -44,6 +53,12 @@ export interface RouteRecorder {
 export class ServedRequest implements WorkScope {
   readonly recorder: RouteRecorder
   readonly startedMs: number
+  /** It is set if the request says which work of another service has sent it. */
+  readonly arrival: Arrival | undefined
+  readonly addedTraceparent: string | undefined
+  /** Whether that header names no span, and carries only the id of the trace. */
+  readonly isParentMadeUp: boolean
+  readonly span: TraceSpan | undefined
   nested: NestedWork | undefined = undefined
   attributes: WorkScope['attributes'] = undefined
   isFollowed = false
@@ -66,6 +81,8 @@ export class ServedRequest implements WorkScope {
    * It is dropped at the end, because timers and sockets that the request created keep its scope.
    */
   #request: IncomingMessage | undefined
+  /** The trace context of the request's client, if it is valid. */
+  readonly #context: TraceContext | undefined
   #name: string | undefined
   #guess: string | undefined
   /** Each query reads the site several times. It is kept once the route is certain. */
@@ -82,6 +99,26 @@ export class ServedRequest implements WorkScope {
     this.#request = request
     this.#method = request.method ?? ''
     this.#target = request.url ?? ''
+    const { traceparent, tracestate } = request.headers ?? {}
+    const ticket = ticketIn(tracestate)
+    this.#context =
+      traceparent === undefined ? undefined : traceContextOf({ traceparent, tracestate })
+    this.arrival = ticket && recorder.admit(ticket)
+    // A proxy with a tracer of its own replaces the span id.
+    this.isParentMadeUp = ticket?.proof === this.#context?.traceparent.slice(36, 52) && !!ticket
+    const isAdded = this.isParentMadeUp || ticket?.parent === 'span'
+    this.addedTraceparent = isAdded ? this.#context?.traceparent : undefined
+    const tracer = recorder.tracer?.()
+    this.span =
+      tracer && serverSpan(tracer, this.#method, this.#parent, () => traceIdOf(this.traceKey))
+  }
+
+  /** The span of the request's client, if a collector can know it. */
+  get #parent(): TraceContext | undefined {
+    const context = this.isParentMadeUp ? undefined : this.#context
+    return context?.tracestate
+      ? { ...context, tracestate: withoutTicket(context.tracestate) }
+      : context
   }
 
   get requestId(): string {
@@ -89,11 +126,22 @@ export class ServedRequest implements WorkScope {
     return this.#id
   }
 
-  /** The request joins the trace of its client, or else that of the application's tracer. */
+  /**
+   * The request joins the trace of its client, or else that of the application's tracer. That
+   * tracer does not follow a parent which MPREG has made up, and its id then takes precedence.
+   */
   get traceKey(): string {
-    this.#traceKey ??=
-      traceIdIn(this.#request?.headers?.traceparent) ?? activeTraceId() ?? this.requestId
+    if (this.#traceKey !== undefined) return this.#traceKey
+    const ofClient = this.#context?.traceparent.slice(3, 35)
+    const known = this.isParentMadeUp
+      ? (activeTraceId() ?? ofClient)
+      : (ofClient ?? activeTraceId())
+    this.#traceKey = known ?? this.requestId
     return this.#traceKey
+  }
+
+  get isUnsampled(): boolean {
+    return this.#context !== undefined && !isSampled(this.#context)
   }
 
   get site(): WorkSite | undefined {

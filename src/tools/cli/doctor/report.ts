@@ -5,7 +5,12 @@
 
 import { commands, type ListedFinding } from '../../../core/telemetry/index.ts'
 import type { Problem } from '../../../core/wire/index.ts'
-import { headlineOf, PASSIVE_NODE_ID, specificCommand } from '../../../core/wire/index.ts'
+import {
+  headlineOf,
+  PASSIVE_NODE_ID,
+  pathLines,
+  specificCommand,
+} from '../../../core/wire/index.ts'
 import { ALSO_AFFECTS, type ComparedFindings } from '../../../observe/diagnosis/index.ts'
 import { bodyText, type FormatFlags, printJson } from '../output/body-output.ts'
 import { printable } from '../output/lines.ts'
@@ -220,6 +225,7 @@ export function findingText(finding: ListedFinding, named: NamedText, problem?: 
   return [
     `${colored(severity)}: ${colors.bold(named(headlineOf(finding)))}`,
     `  ${printable(`${code}${at}${about}`)}`,
+    ...pathLines(finding).map((line) => `  ${printable(line)}`),
     ...markLines(finding).map((line) => `  ${printable(named(line))}`),
     ...(finding.waits ? chainLines(finding.waits) : []).map((line) => `  ${printable(line)}`),
     ...[...facts, ...further].map((line) => `  - ${printable(named(line))}`),

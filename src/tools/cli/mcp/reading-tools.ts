@@ -60,11 +60,12 @@ const investigate = readingTool({
     problem: textInput('The id of a problem').optional(),
     name: textInput('In place of problem, a name as the tool work lists it').optional(),
     kind: kind.describe(`Needed only if the name is ambiguous. ${KINDS}`),
+    service: textInput('Needed only if several services have that route').optional(),
     id: textInput('With name, the id of one run or job').optional(),
     since: z.number().optional().describe('With name, when it got worse, in Unix seconds'),
   },
-  async ask(client, { id, kind, name, problem, since }) {
-    const found = await read(client, '/investigation', { problem, name, kind, id, since })
+  async ask(client, { id, kind, name, problem, service, since }) {
+    const found = await read(client, '/investigation', { problem, name, kind, service, id, since })
     // The conclusion comes first, and the chain of waits stands only once.
     const { summary, verdict, waits } = found
     const { waits: _, ...ofProblem } = objectAt(found, 'problem')

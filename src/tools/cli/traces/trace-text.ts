@@ -10,6 +10,7 @@ import {
   type TraceRow,
   traceDetails,
   traceDuration,
+  tracedName,
   traceHeadline,
   traceRows,
   traceRowTitle,
@@ -36,13 +37,14 @@ export function shortId({ trace_id }: Pick<TracedWork, 'trace_id'>): string {
 export function workLines(all: readonly TracedWork[]): string[] {
   const widthOf = (text: (work: TracedWork) => string): number =>
     Math.max(...all.map((work) => printable(text(work)).length))
-  const [nameWidth, nodeWidth] = [widthOf(({ name }) => name), widthOf(({ node }) => node)]
+  const [nameWidth, nodeWidth] = [widthOf(tracedName), widthOf(({ node }) => node)]
   const outcomeWidth = Math.max(
     'refused'.length,
     widthOf(({ outcome }) => outcome),
   )
   return all.map((work) => {
-    const { at, duration_ms, error, name, node, outcome, usual_ms } = work
+    const { at, duration_ms, error, node, outcome, usual_ms } = work
+    const name = tracedName(work)
     const paint = outcome === 'ok' || outcome === 'slow' ? printable : colors.red
     const usual = outcome === 'slow' && usual_ms ? `usually ${traceDuration(usual_ms)}` : ''
     return [

@@ -17,6 +17,7 @@ interface WorkFlags extends MonitoringFlags, FormatFlags {
   readonly kind?: WorkKind
   readonly all?: boolean
   readonly by?: string
+  readonly service?: string
   readonly node?: string
   readonly program?: string
   readonly last?: number
@@ -25,27 +26,32 @@ interface WorkFlags extends MonitoringFlags, FormatFlags {
 
 export function declareWorkCommands(work: Command): void {
   const kindOption = () => new Option('--kind <kind>', 'only work of this kind').choices(WORK_KINDS)
+  const serviceOption = () => new Option('--service <name>', 'only work that ran in this service')
   const allOption = () =>
     new Option('--all', 'include levels, runs, dependencies and admissions, as tables always do')
   asking(work, 'list', 'List functions, queues, topics and other work with their numbers.', '5m')
     .addOption(allOption())
     .addOption(kindOption())
+    .addOption(serviceOption())
     .option('--node <name>', 'only work that ran on this node')
     .option('--program <name>', 'only work that this application ran or requested')
-    .action(({ kind, last, node, program, ...flags }: WorkFlags) =>
-      print(flags, (ask) => ask.text('/work', { kind, last, node, program }, summariesText)),
+    .action(({ kind, last, node, program, service, ...flags }: WorkFlags) =>
+      print(flags, (ask) =>
+        ask.text('/work', { kind, last, node, program, service }, summariesText),
+      ),
     )
   asking(work, 'show', 'Show one function, queue or topic over time, with its usual range.', '1h')
     .argument('<name>', 'the name of the function, queue, topic, workflow, route, host or resource')
     .addOption(allOption())
     .addOption(kindOption())
+    .addOption(serviceOption())
     .addOption(
       new Option('--by <label>', 'split it by this; default: node for most kinds').choices(
         WORK_SPLITS,
       ),
     )
-    .action((name: string, { by, kind, last, ...flags }: WorkFlags) =>
-      print(flags, (ask) => ask.subject({ name, by, kind, last })),
+    .action((name: string, { by, kind, last, service, ...flags }: WorkFlags) =>
+      print(flags, (ask) => ask.subject({ name, by, kind, last, service })),
     )
   asking(work, 'open', 'List the unfinished work, the oldest first, with what it waits for.')
     .argument('[name]', 'only the route, function, queue or workflow with this name')
@@ -54,10 +60,10 @@ export function declareWorkCommands(work: Command): void {
     .action((name: string | undefined, { kind, node, ...flags }: WorkFlags) =>
       print(flags, (ask) => ask.open({ kind, name, node })),
     )
-  asking(work, 'graph', 'Show who calls, sends to and publishes on what.', '5m')
+  asking(work, 'graph', 'Show the services and what they use, and who calls what.', '5m')
     .addOption(allOption())
     .action(({ last, ...flags }: WorkFlags) =>
-      print(flags, (ask) => ask.text('/work/graph', { last }, graphText)),
+      print(flags, (ask) => ask.text('/work/graph', { last, map: 'true' }, graphText)),
     )
   asking(work, 'changes', 'List versions, releases, settings, starts and actions.', '24h').action(
     ({ last, ...flags }: WorkFlags) =>

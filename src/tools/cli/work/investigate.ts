@@ -21,6 +21,7 @@ import { timeOf } from './local-time.ts'
 
 interface InvestigateFlags extends MonitoringFlags, FormatFlags {
   readonly kind?: WorkKind
+  readonly service?: string
   readonly since?: string
 }
 
@@ -37,19 +38,20 @@ export function declareInvestigateCommand(command: Command, withCommand: WithCom
     .addOption(
       new Option('--kind <kind>', 'the kind, if the name is ambiguous').choices(WORK_KINDS),
     )
+    .option('--service <name>', 'the service, if several have that route')
     .option(
       '--since <time>',
       'when the work changed, such as 03:12 or 20m; default: find that time',
     )
     .addOption(formatOption('table'))
     .action(async (name: string | undefined, id: string | undefined, flags: InvestigateFlags) => {
-      const { format = 'table', kind } = flags
+      const { format = 'table', kind, service } = flags
       const since = flags.since === undefined ? undefined : Math.floor(timeOf(flags.since))
       const plain = monitorClient(flags)
       const isDefault = command.getOptionValueSource('timeout') !== 'cli'
       const client = isDefault ? plain.with({ timeoutMs: TIMEOUT_MS }) : plain
       const answer = await client.getJson(
-        `/mgmt/v1/investigation?${queryOf({ name, id, kind, since })}`,
+        `/mgmt/v1/investigation?${queryOf({ name, id, kind, service, since })}`,
       )
       // A node explains its own 404, such as an unknown name.
       if (answer.status === 404 && textAt(answer.body, 'error', 'message') === undefined)

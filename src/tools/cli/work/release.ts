@@ -22,6 +22,7 @@ import { type Outcome, outcomeText, progressText } from './release-text.ts'
 import { SeenStarts } from './seen-starts.ts'
 
 interface CheckFlags extends MonitoringFlags {
+  readonly service?: string
   readonly wait: number
   readonly warmUp: number
   readonly operations: number
@@ -64,6 +65,7 @@ export function declareReleaseCommands(release: Command, withCommand: WithComman
   serviceOptions(release.command('check'))
     .description('After a deploy, wait for enough work, and compare it with the previous release.')
     .argument('<release>', 'the name that MPREG_RELEASE gives the new release')
+    .option('--service <name>', 'only this service, if others have a release of the same name')
     .addOption(spanOption('--wait <span>', 'give up after this time, at most 45m', WAIT_SECONDS))
     .addOption(spanOption('--warm-up <span>', 'a new process may be slow this long', warmUpSeconds))
     .option(
@@ -147,9 +149,9 @@ async function awaitOutcome(release: string, flags: CheckFlags): Promise<Outcome
 async function askNode(
   client: MonitorClient,
   name: string,
-  { operations, warmUp }: CheckFlags,
+  { operations, service, warmUp }: CheckFlags,
 ): Promise<ReleaseCheck> {
-  const query = queryOf({ name, operations, warm_up: warmUp })
+  const query = queryOf({ name, service, operations, warm_up: warmUp })
   const response = await client.get(`/mgmt/v1/release?${query}`)
   if (response.status === UPGRADE_REQUIRED)
     throw new UsageError(

@@ -1,5 +1,5 @@
 /** The text of `mpreg work show`: one subject over time, with the evidence around it. */
-import { callerLabel } from '../../../core/base/index.ts'
+import { type CallingWork, callerLabel } from '../../../core/base/index.ts'
 import { shellCommand } from '../../../core/telemetry/index.ts'
 import {
   answersText,
@@ -34,7 +34,7 @@ const EXAMPLES_MAX = 2
 
 export function seriesText(
   answer: ManagementAnswer<'/work/series'>,
-  { by, kind, name }: { readonly by: string; readonly kind: string; readonly name: string },
+  { by, kind, name, service }: CallingWork & { readonly by: string },
   edges: ManagementAnswer<'/work/graph'>['edges'],
 ): string {
   const { since, until } = answer
@@ -48,6 +48,7 @@ export function seriesText(
   ])
   const used = edges
     .filter(({ from, to }) => from === callerLabel({ kind, name }) && !to.startsWith('program:'))
+    .filter(({ from_service = service }) => service === undefined || from_service === service)
     .sort((a, b) => (b.p95_ms ?? 0) * b.count - (a.p95_ms ?? 0) * a.count)
     .map((edge) => [edge.to, edge] as const)
   if (used.length > 0) sections.push([numbersTable('Depends on', used)])

@@ -21,6 +21,7 @@ export interface SubjectQuestion {
   readonly name: string
   /** Without it, the kind is that of the busiest work with this name. */
   readonly kind?: WorkKind | undefined
+  readonly service?: string | undefined
   readonly by?: string | undefined
   readonly last?: number | undefined
 }
@@ -72,13 +73,13 @@ export class WorkQuestions {
   }
 
   async subject(question: SubjectQuestion): Promise<string> {
-    const { last = SUBJECT_SECONDS, name } = question
+    const { last = SUBJECT_SECONDS, name, service } = question
     const kind = await this.#kindOf(question)
     const by = question.by ?? SPLITS[kind] ?? 'node'
     const edges =
       this.#format === 'table' ? (await this.#ask('/work/graph', { last })).body.edges : []
-    return this.text('/work/series', { kind, name, by, last }, (answer) =>
-      seriesText(answer, { kind, name, by }, edges),
+    return this.text('/work/series', { kind, name, service, by, last }, (answer) =>
+      seriesText(answer, { kind, name, service, by }, edges),
     )
   }
 
@@ -101,8 +102,8 @@ export class WorkQuestions {
   }
 
   /** Rejects with `CommandFailure` if no work of this name has been measured. */
-  async #kindOf({ kind, last = SUBJECT_SECONDS, name }: SubjectQuestion) {
-    const { body } = await this.#ask('/work', { kind, last }, true)
+  async #kindOf({ kind, last = SUBJECT_SECONDS, name, service }: SubjectQuestion) {
+    const { body } = await this.#ask('/work', { kind, last, service }, true)
     const { work } = body
     const kinds = work.filter((one) => one.name === name).map((one) => one.kind)
     const found = kinds.find((one) => isBasicWork(one, undefined)) ?? kinds[0]

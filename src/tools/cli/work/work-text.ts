@@ -1,11 +1,15 @@
 /** The answers under `/mgmt/v1/work` as text for a terminal. */
 import { duration } from '../../../core/telemetry/index.ts'
 import {
+  hasServices,
+  isOfSeveralServices,
   type LevelUnit,
   type ListedChange,
   levelUnit,
   type ManagementAnswer,
   type Problem,
+  placeNoun,
+  type SystemMap,
   type WorkNumbers,
 } from '../../../core/wire/index.ts'
 import { printable } from '../output/lines.ts'
@@ -17,7 +21,11 @@ const INTERNAL_KINDS: ReadonlySet<string> = new Set(['database', 'resource', 'st
 
 export function summariesText({ since, until, work }: ManagementAnswer<'/work'>): string {
   if (work.length === 0) return `No such work was measured ${rangeText(since, until)}.`
-  const titles = (one: (typeof work)[number]) => [`${one.kind} ${one.operation}`.trim(), one.name]
+  const namesService = hasServices(work)
+  const titles = ({ kind, name, operation, service }: (typeof work)[number]) => [
+    `${kind} ${operation}`.trim(),
+    namesService && service ? `${name} of ${service}` : name,
+  ]
   const counted = {
     title: `Work ${rangeText(since, until)}`,
     head: ['Kind', 'Name', ...NUMBERS_HEAD],
@@ -51,18 +59,60 @@ export function ageText(ms: number | null | undefined): string {
   return ms ? duration(ms / 1000) : '-'
 }
 
-export function graphText({ edges, since, until }: ManagementAnswer<'/work/graph'>): string {
-  if (edges.length === 0) return `Nothing was called, sent or published ${rangeText(since, until)}.`
-  return tableText({
-    title: `Who calls what, ${rangeText(since, until)}`,
+export function graphText({ edges, map, since, until }: ManagementAnswer<'/work/graph'>): string {
+  const range = rangeText(since, until)
+  if (edges.length === 0) return `Nothing was called, sent or published ${range}.`
+  const isSystem = map !== undefined && isOfSeveralServices(map)
+  const endText = (end: string, service: string | undefined): string =>
+    isSystem && service !== undefined ? `${end} of ${service}` : end
+  const calls = tableText({
+    title: `Who calls what, ${range}`,
     head: ['From', 'To', ...NUMBERS_HEAD],
-    rows: edges.map((edge) => [edge.from, edge.to, ...cellsOf(edge)]),
+    rows: edges.map((edge) => [
+      endText(edge.from, edge.from_service),
+      endText(edge.to, edge.to_service),
+      ...cellsOf(edge),
+    ]),
   })
+  return isSystem ? `${mapText(map, range)}\n\n${calls}` : calls
+}
+
+function mapText({ edges, places }: SystemMap, range: string): string {
+  const names = new Map(
+    places.map((place) => {
+      const isPlain = place.is === 'service' || place.name.startsWith('(')
+      return [place.id, isPlain ? place.name : `${place.name} (${placeNoun(place)})`]
+    }),
+  )
+  const services = tableText({
+    title: 'Services',
+    head: ['Name', 'Instances', 'Releases'],
+    rows: places
+      .filter(({ is }) => is === 'service')
+      .map(({ instances = 0, name, releases }) => [
+        name,
+        `${instances}`,
+        releases?.join(', ') || '-',
+      ]),
+  })
+  const uses = tableText({
+    title: `Services and what they use, ${range}`,
+    head: ['From', 'To', ...NUMBERS_HEAD],
+    rows: edges
+      .toSorted((a, b) => a.from.localeCompare(b.from))
+      .map((edge) => [...[edge.from, edge.to].map((id) => names.get(id) ?? id), ...cellsOf(edge)]),
+  })
+  return `${services}\n\n${uses}`
 }
 
 export function changesText({ changes }: { readonly changes: readonly ListedChange[] }): string {
   if (changes.length === 0) return 'Nothing changed.'
-  return changes.map(({ at, summary }) => printable(`${localTime(at)}  ${summary}`)).join('\n')
+  const namesService = hasServices(changes)
+  return changes
+    .map(({ at, labels: { service }, summary }) =>
+      printable(`${localTime(at)}  ${namesService && service ? `${service}: ` : ''}${summary}`),
+    )
+    .join('\n')
 }
 
 export function resourcesText({ resources }: ManagementAnswer<'/work/resources'>): string {

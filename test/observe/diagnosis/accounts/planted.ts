@@ -9,7 +9,7 @@
 import { parseArgs } from 'node:util'
 import { createSeededRandom, type Random } from '../../../../src/core/base/index.ts'
 import { type Finding, faults } from '../../../../src/core/telemetry/index.ts'
-import type { RootCause } from '../../../../src/observe/diagnosis/doctor/root-causes.ts'
+import type { RootCause } from '../../../../src/observe/diagnosis/causes/root-causes.ts'
 import { Bench } from '../../../support/judge-bench.ts'
 import { ModelApp, type Unit } from './model-app.ts'
 

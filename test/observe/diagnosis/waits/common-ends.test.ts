@@ -2,8 +2,8 @@ import { hostname } from 'node:os'
 import { expect, it } from 'vitest'
 import type { Finding } from '../../../../src/core/telemetry/index.ts'
 import { WaitReport } from '../../../../src/core/telemetry/waits/wait-report.ts'
+import { withCommonEnds } from '../../../../src/observe/diagnosis/causes/common-ends.ts'
 import { wordedChain } from '../../../../src/observe/diagnosis/waits/chain-wording.ts'
-import { withCommonEnds } from '../../../../src/observe/diagnosis/waits/common-ends.ts'
 import { WaitGraph } from '../../../../src/observe/diagnosis/waits/wait-graph.ts'
 import { reportDependencies } from '../../../../src/observe/recording/dependency-waits.ts'
 
@@ -24,7 +24,7 @@ it.each([
   ['localhost.test:25', undefined, undefined, 1],
 ])('joins the waits for %s at %s and %s only if that is one thing', (name, one, other, joined) => {
   const findings = new Map([stuckAt('api-1', name, one), stuckAt('api-2', name, other)])
-  expect(withCommonEnds(findings, new Map()).size).toBe(joined)
+  expect(withCommonEnds([...findings.values()], new Map()).size).toBe(joined)
 })
 
 it.each([
@@ -40,3 +40,20 @@ it.each([
   const { waits } = report.codeOf({ scope, label: undefined, sinceMs: 0 })
   expect(waits.map((wait) => wait.place)).toEqual([place])
 })
+
+it.each([
+  [20, 1],
+  [300, 0],
+])(
+  'joins two slow links to one service that began %i s apart only if that is one event',
+  (apart, joined) => {
+    const origin = { is: 'link', step: { kind: 'call', name: 'stock', service: 'inventory' } }
+    const callers = [0, apart].map((since) => ({
+      code: 'work_slower',
+      subject: `${since}`,
+      since,
+      origin,
+    }))
+    expect(withCommonEnds(callers as Finding[], new Map()).size).toBe(joined)
+  },
+)

@@ -6,7 +6,7 @@ import {
 } from '../../../../src/core/storage/postgres/lock-queues.ts'
 import type { Finding } from '../../../../src/core/telemetry/index.ts'
 import { WaitReport } from '../../../../src/core/telemetry/waits/wait-report.ts'
-import { rootCauses } from '../../../../src/observe/diagnosis/doctor/root-causes.ts'
+import { rootCauses } from '../../../../src/observe/diagnosis/causes/root-causes.ts'
 import { chainOf, WaitGraph, withChain } from '../../../../src/observe/diagnosis/index.ts'
 import { reportSessions } from '../../../../src/observe/recording/database-waits.ts'
 

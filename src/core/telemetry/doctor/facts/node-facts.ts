@@ -137,9 +137,12 @@ const link = record({
 })
 export type PeerLinkFacts = FactsOf<typeof link>
 
-/** Why a dial failed. `tls_code` is the code with which TLS refused a certificate. */
+/**
+ * Why a dial failed. `tls_code` is the code with which TLS refused a certificate. With
+ * `no_credential`, a replica has reached a node outside its database, and has no token to send.
+ */
 const dialFailure = record({
-  code: word<AddressState | 'certificate' | 'credential' | 'no_descriptors'>(),
+  code: word<AddressState | 'certificate' | 'credential' | 'no_credential' | 'no_descriptors'>(),
   tls_code: optional(text),
 })
 export type DialFailure = FactsOf<typeof dialFailure>

@@ -448,7 +448,8 @@ export class MessageMeters {
   #addConsumer(id: string, origin: WorkLabels | undefined): ConsumerLabels {
     if (this.#consumers.size >= CONSUMERS_MAX) this.#consumers.clear()
     const program = programIn(id)?.program ?? origin?.program ?? (foldIds(id) || undefined)
-    const consumer = { labels: { program, release: origin?.release }, byKey: new Map() }
+    const { program_service, release } = origin ?? NO_LABELS
+    const consumer = { labels: { program, program_service, release }, byKey: new Map() }
     this.#consumers.set(copiedText(id), consumer)
     return consumer
   }

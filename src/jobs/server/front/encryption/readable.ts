@@ -68,6 +68,7 @@ const EXPOSURES: Exposures = {
     wake_at: 'readable',
     signal: 'readable',
     may_have_lost: 'readable',
+    has_lost: 'readable',
     heard: 'readable',
     returned_signal: 'readable',
     job: 'readable',

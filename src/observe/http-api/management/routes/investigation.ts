@@ -37,6 +37,7 @@ export function investigationRoutes(
         problem: 'The id of a problem',
         name: 'A route, function, queue, workflow or dependency. Without a kind, also the id of a problem or a run',
         kind: `The kind of that work, if its name is ambiguous: ${WORK_KINDS.join(', ')}`,
+        service: 'The service of that route, if several services have it',
         id: 'One run of that workflow, or one job of that queue',
         since: 'When that work changed, in Unix seconds; by default the node finds that time',
       },
@@ -71,6 +72,7 @@ export function investigationRoutes(
       permission: 'read',
       query: {
         name: 'The name of the release',
+        service: 'Only the release of this service, if several use that name',
         warm_up: `For how many seconds a new process may be slow; by default ${RELEASE_CHECK_DEFAULTS.warmUpSeconds}`,
         operations: `How many operations a good release must have handled; by default ${RELEASE_CHECK_DEFAULTS.operationsMin}`,
       },
@@ -96,7 +98,7 @@ function releaseQuestionOf(request: ManagementRequest): ReleaseQuestion {
   const warmUpSeconds = queryNumber(request, 'warm_up') ?? RELEASE_CHECK_DEFAULTS.warmUpSeconds
   const operationsMin = queryNumber(request, 'operations') ?? RELEASE_CHECK_DEFAULTS.operationsMin
   if (!release) throw new RequestRefusal(400, 'give the name of the release')
-  return { release, warmUpSeconds, operationsMin }
+  return { release, service: queryText(request, 'service'), warmUpSeconds, operationsMin }
 }
 
 /** @throws {RequestRefusal} With status 400 if the parameters do not fit together. */
@@ -112,5 +114,5 @@ function questionOf(request: ManagementRequest, now: number): InvestigationQuest
     throw new RequestRefusal(400, 'a run is compared with the usual runs, so it takes no since')
   if (since !== undefined && (since > now || since < now - KEPT_SECONDS))
     throw new RequestRefusal(400, `since is ${since}: give Unix seconds within the last 30 days`)
-  return { problem, name, kind, id, since }
+  return { problem, name, kind, service: queryText(request, 'service'), id, since }
 }

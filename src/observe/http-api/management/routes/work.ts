@@ -31,6 +31,7 @@ const WORK_QUERY = {
   kind: `Only work of this kind: ${WORK_KINDS.join(', ')}`,
   name: 'Only the function, queue, topic, lock or namespace with this name',
   cluster: 'Only work that ran in this cluster',
+  service: 'Only work that ran on the nodes of this service',
   node: 'Only work that ran on the node with this name',
   program: 'Only work that this application did or requested',
   by: `Split the work by one of ${WORK_SPLITS.join(', ')}`,
@@ -75,8 +76,15 @@ export function workRoutes({ views }: ManagementContext, now: () => number): Man
     get(
       '/work/graph',
       'Who calls, sends to and publishes on what; by default in the last five minutes',
-      { ...ALL_QUERY, ...RANGE_QUERY },
-      (request) => views.work.graph(rangeOf(request, RECENT_SECONDS, now), furtherWork(request)),
+      {
+        map: 'With true, also the map of the services, and of the stores and hosts that they use',
+        ...ALL_QUERY,
+        ...RANGE_QUERY,
+      },
+      (request) =>
+        views.work.graph(rangeOf(request, RECENT_SECONDS, now), furtherWork(request), {
+          withMap: isSet(request, 'map'),
+        }),
     ),
     get(
       '/work/changes',
@@ -110,14 +118,18 @@ function filterOf(request: ManagementRequest): WorkFilter {
     routes: routes || kind === 'route',
     name: queryText(request, 'name'),
     cluster: queryText(request, 'cluster'),
+    service: queryText(request, 'service'),
     node: queryText(request, 'node'),
     program: queryText(request, 'program'),
   }
 }
 
 function furtherWork(request: ManagementRequest): FurtherWork {
-  const isSet = (name: string) => queryWords(request, name, ['true', 'false'])[0] === 'true'
-  return { all: isSet('all'), routes: isSet('routes') }
+  return { all: isSet(request, 'all'), routes: isSet(request, 'routes') }
+}
+
+function isSet(request: ManagementRequest, name: string): boolean {
+  return queryWords(request, name, ['true', 'false'])[0] === 'true'
 }
 
 function momentOf(request: ManagementRequest, now: number): TimeRange {
