@@ -8,6 +8,7 @@ import { health, now } from './data/fabric.ts'
 import { clock } from './words.ts'
 
 export const RANGES = {
+  '5m': ['5 min', 300, 'Last 5 minutes'],
   '15m': ['15 min', 900, 'Last 15 minutes'],
   '1h': ['1 h', 3_600, 'Last hour'],
   '3h': ['3 h', 10_800, 'Last 3 hours'],
@@ -16,7 +17,6 @@ export const RANGES = {
   '30d': ['30 d', 2_592_000, 'Last 30 days'],
 } as const
 export type RangeName = keyof typeof RANGES
-const DEFAULT: RangeName = '3h'
 
 export interface Range {
   /** The name of a preset range, or undefined for a fixed range from `since` to `until`. */
@@ -32,10 +32,11 @@ export interface Range {
 export type RangeQuery = Readonly<Record<string, number | undefined>>
 
 export const rangeName = computed<RangeName | undefined>(() => {
-  place.value
+  // A map has no time axis, so a long range would mix faults that have ended into the present.
+  const usual = place.value.path[0] === 'call-map' ? '5m' : '3h'
   if (Number(parameter('since')) > 0) return undefined
-  const name = parameter('range') ?? DEFAULT
-  return Object.hasOwn(RANGES, name) ? (name as RangeName) : DEFAULT
+  const name = parameter('range') ?? usual
+  return Object.hasOwn(RANGES, name) ? (name as RangeName) : usual
 })
 
 /** Returns the current range. Calling this does not subscribe the page to the clock. */
@@ -65,7 +66,7 @@ export function rangeQuery(): RangeQuery {
   if (name === undefined) return { from: since, to: until }
   // If the node has only just started, show the last minutes in detail instead of hours without
   // data.
-  const age = now.peek() - (health.peek()?.known_since ?? 0)
+  const age = Math.max(RANGES['15m'][1], now.peek() - (health.peek()?.known_since ?? 0))
   const lengths = Object.values(RANGES).map(([, seconds]) => seconds)
   return {
     last: Math.min(RANGES[name][1], lengths.find((seconds) => seconds >= age) ?? RANGES[name][1]),

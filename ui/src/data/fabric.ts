@@ -3,6 +3,7 @@
  * re-renders only the components that show it. updates.ts and live.ts write this state, and all
  * other code only reads it.
  */
+
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals'
 import type {
   ClusterEdge,
@@ -18,6 +19,7 @@ import type {
 import type { NodeColumns } from '../../../src/core/wire/monitoring/management-answers.ts'
 import type { SystemPage } from '../../../src/core/wire/monitoring/management-systems.ts'
 import { rankOf } from '../../../src/core/wire/monitoring/problem-rank.ts'
+import { hasServices } from '../../../src/core/wire/monitoring/work-kinds.ts'
 
 /**
  * The current user and the node that serves the dashboard. It is undefined until that node has
@@ -61,6 +63,9 @@ export const nodes: ReadonlySignal<readonly Signal<NodeRow>[]> = computed(() => 
   membership.value
   return [...rows.values()]
 })
+
+/** Whether the fabric has several services, so that a route needs the name of its own. */
+export const namesServices = computed(() => hasServices(nodes.value.map((row) => row.peek())))
 
 const names: ReadonlySignal<ReadonlyMap<string, readonly Signal<NodeRow>[]>> = computed(() =>
   Map.groupBy(nodes.value, (row) => row.peek().name),
@@ -177,10 +182,13 @@ export function problemsOf(kind: Subject['kind'], id: string): readonly Problem[
 }
 
 /** Returns the problems that are about, or that affect, work of a kind or with this name. */
-export function problemsOfWork(kind: string, name?: string): readonly Problem[] {
+export function problemsOfWork(kind: string, name?: string, service?: string): readonly Problem[] {
   return problems.value.filter((problem) =>
     [problem, ...problem.consequences].some(
-      ({ work }) => work?.kind === kind && work.name === (name ?? work.name),
+      ({ work }) =>
+        work?.kind === kind &&
+        work.name === (name ?? work.name) &&
+        work.service === (service ?? work.service),
     ),
   )
 }

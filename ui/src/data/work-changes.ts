@@ -9,6 +9,7 @@ export interface WorkScope {
   readonly kind?: WorkKind | undefined
   readonly name?: string | undefined
   readonly cluster?: string | undefined
+  readonly service?: string | undefined
   /** The name of a node. */
   readonly node?: string | undefined
   readonly program?: string | undefined
@@ -28,12 +29,14 @@ export function useChanges(range: RangeQuery, scope: WorkScope = {}): readonly L
   return (answer?.changes ?? []).filter((change) => touches(change, scope))
 }
 
-function touches(change: ListedChange, { kind, name, node, program }: WorkScope): boolean {
+function touches(change: ListedChange, scope: WorkScope): boolean {
+  const { kind, name, node, program, service } = scope
   const { labels, subjects } = change
   // Programs come and go all the time, and a function does not run in them.
   const isProgramStart = change.kind === 'start' && labels.program !== undefined
   if (isProgramStart && kind === 'call' && program === undefined) return false
   if (node !== undefined && labels.node !== node) return false
+  if (service !== undefined && (labels.service ?? service) !== service) return false
   if (program !== undefined && (labels.program ?? program) !== program) return false
   return name === undefined || (subjects?.some((subject) => subject.name === name) ?? true)
 }

@@ -1,51 +1,60 @@
 /** Who calls what, through which queues and topics, and where does it fail? */
+import { callerLabel, callingWork } from '../../../src/core/base/call-graph/caller-label.ts'
+import type { PathStep } from '../../../src/core/wire/monitoring/management.ts'
 import type { WorkEdge } from '../../../src/core/wire/monitoring/management-work.ts'
+import { isOfSeveralServices } from '../../../src/core/wire/monitoring/work-units.ts'
 import { useAnswer } from '../data/answer.ts'
-import { faults } from '../data/fabric.ts'
+import { faults, namesServices } from '../data/fabric.ts'
 import { WORK_EVERY_MS } from '../data/work-changes.ts'
-import { layered } from '../map/call-layers.ts'
-import { BOX, inColumns, stacked } from '../map/call-places.ts'
+import { problemMarks } from '../map/problem-marks.ts'
 import { Asked } from '../parts/asked.tsx'
 import { Filter, isFound } from '../parts/filter.tsx'
-import { isNarrow, useWidth } from '../parts/width.ts'
-import { endOf, NumbersTable, WorkName } from '../parts/work-table.tsx'
+import { type BoxContent, GraphDrawing } from '../parts/graph-drawing.tsx'
+import { SystemMapSection } from '../parts/system-map.tsx'
+import { NumbersTable, WORK_NOUNS, WorkName } from '../parts/work-table.tsx'
 import { rangeTitle, wholeRangeQuery } from '../range.ts'
 import { amount, named, whole } from '../words.ts'
 
 /** A map with more arrows cannot be read. The filter reaches the others. */
 const ARROWS_MAX = 60
 const ROWS_MAX = 200
-const NOUNS: Readonly<Record<string, string>> = {
-  call: 'function',
-  message: 'queue',
-  publication: 'topic',
-  dependency: 'service',
-  route: 'HTTP route',
-}
 
 export function CallMap() {
   const state = useAnswer(
     '/work/graph',
-    { query: { ...wholeRangeQuery(), all: 'true', routes: 'true' } },
+    { query: { ...wholeRangeQuery(), all: 'true', routes: 'true', map: 'true' } },
     WORK_EVERY_MS,
   )
   return (
     <>
       <h1>Call map</h1>
-      <p class="lead">{`${rangeTitle()}. Thicker arrows carry more work, and amber ones fail or lose 1 % of it or more.`}</p>
+      <p class="lead">{`${rangeTitle()}. Thicker arrows carry more work, and amber ones fail or lose 1 % of it or more, or lead to the origin of a problem.`}</p>
       <div class="filters">
-        <Filter label="Filter by function, queue, topic or program" placeholder="Name" />
+        <Filter label="Filter by service, function, queue, topic or program" placeholder="Name" />
       </div>
       <Asked state={state.value}>
-        {({ edges }) => {
-          const shown = edges.filter(({ from, to }) => isFound(from, to))
+        {({ edges, map }) => {
+          const all = edges.map(withServices)
+          const { isOnPath, pathsFirst, troubleOf } = problemMarks(faults.value, (step, previous) =>
+            idsOf(step, previous, all),
+          )
+          const shown = pathsFirst(all.filter(({ from, to }) => isFound(from, to)))
+          const system = map !== undefined && isOfSeveralServices(map) && (
+            <SystemMapSection map={map} />
+          )
           if (shown.length === 0)
-            return <p class="nothing">No such work was measured in this time.</p>
+            return system || <p class="nothing">No such work was measured in this time.</p>
           return (
             <>
-              <Drawing edges={shown.slice(0, ARROWS_MAX)} />
+              {system}
+              {system && <h2 class="below-map">Routes, functions and queues</h2>}
+              <GraphDrawing
+                edges={shown.slice(0, ARROWS_MAX)}
+                boxOf={(id, perSecond) => boxOf(id, perSecond, troubleOf(id))}
+                isOnPath={isOnPath}
+              />
               {shown.length > ARROWS_MAX && (
-                <p class="faint">{`The ${ARROWS_MAX} busiest of ${whole(shown.length)} arrows: filter to see others.`}</p>
+                <p class="faint">{`${ARROWS_MAX} of ${whole(shown.length)} arrows: filter to see others.`}</p>
               )}
               <section>
                 <NumbersTable head="From and to" rows={shown.slice(0, ROWS_MAX).map(rowOf)} />
@@ -61,70 +70,51 @@ export function CallMap() {
 function rowOf(edge: WorkEdge) {
   const title = (
     <>
-      <WorkName {...endOf(edge.from)} />
+      <WorkName {...callingWork(edge.from)} />
       <span class="faint"> → </span>
-      <WorkName {...endOf(edge.to)} />
+      <WorkName {...callingWork(edge.to)} />
     </>
   )
   return { key: `${edge.from} ${edge.to}`, title, numbers: edge }
 }
 
-function Drawing({ edges }: { readonly edges: readonly WorkEdge[] }) {
-  const [frame, room] = useWidth<HTMLDivElement>()
-  const { arrows, boxes } = layered(edges)
-  const { boxWidth, pathOf, x, y } = isNarrow.value ? stacked(boxes, room) : inColumns(boxes, room)
-  const width = Math.floor(Math.max(...boxes.map(x)) + boxWidth)
-  const height = Math.max(...boxes.map(y)) + BOX.height + BOX.rowGap
-  const busiest = Math.max(1, ...edges.map(({ count }) => count))
-  return (
-    <div ref={frame} class="call-map">
-      <svg width={width} height={height} aria-hidden="true">
-        {arrows.map((arrow) => (
-          <path
-            key={`${arrow.edge.from} ${arrow.edge.to}`}
-            class={isTroubled(arrow.edge) ? 'troubled' : undefined}
-            d={pathOf(arrow)}
-            stroke-width={1 + 2 * Math.sqrt(arrow.edge.count / busiest)}
-          />
-        ))}
-      </svg>
-      {boxes.map((box) => {
-        const { kind, name } = endOf(box.id)
-        const rate = arrows.reduce(
-          (sum, { edge, to }) => sum + (to === box ? (edge.per_second ?? 0) : 0),
-          0,
-        )
-        const hasProblem = faults.value.some(
-          ({ subjects, work }) =>
-            (work?.kind === kind && work.name === name) ||
-            subjects.some(
-              (one) => one.kind === NOUNS[kind] && (one.id === name || one.id.endsWith(`/${name}`)),
-            ),
-        )
-        return (
-          <div
-            key={`${box.column} ${box.id}`}
-            class={`box ${kind === 'program' ? 'program' : ''} ${hasProblem ? 'troubled' : ''}`}
-            title={named(name)}
-            style={{
-              left: `${x(box)}px`,
-              top: `${y(box)}px`,
-              width: `${boxWidth}px`,
-              height: `${BOX.height}px`,
-            }}
-          >
-            <WorkName kind={kind} name={name} />
-            <div class={hasProblem ? 'warn' : 'faint'}>
-              {`${NOUNS[kind] ?? named(kind)}${hasProblem ? ', has a problem' : ''}`}
-              {rate > 0 && !hasProblem && `, ${amount(rate)}/s`}
-            </div>
-          </div>
-        )
-      })}
-    </div>
-  )
+/** A request from one step of a path to a route passes the address that it was sent to. */
+function idsOf(
+  step: PathStep,
+  previous: PathStep | undefined,
+  edges: readonly WorkEdge[],
+): string[] {
+  const id = callerLabel(step)
+  if (previous === undefined || step.kind !== 'route') return [id]
+  const asked = edges.filter(({ from }) => from === callerLabel(previous)).map(({ to }) => to)
+  const address = edges.find(({ from, to }) => to === id && asked.includes(from))?.from
+  return address === undefined ? [id] : [address, id]
 }
 
-function isTroubled({ failed_percent, lost_per_second, per_second }: WorkEdge): boolean {
-  return (failed_percent ?? 0) >= 1 || (lost_per_second ?? 0) > (per_second ?? 0) / 100
+function boxOf(id: string, perSecond: number, trouble: BoxContent['trouble']): BoxContent {
+  const end = callingWork(id)
+  const { kind, name, service } = end
+  const hasProblem = faults.value.some(
+    ({ subjects, work }) =>
+      (work !== undefined && callerLabel(work) === id) ||
+      subjects.some(
+        (one) => one.kind === WORK_NOUNS[kind] && (one.id === name || one.id.endsWith(`/${name}`)),
+      ),
+  )
+  const noun = named((namesServices.value && service) || (WORK_NOUNS[kind] ?? kind))
+  const box = {
+    title: named(name),
+    link: <WorkName {...end} isBare />,
+    isRound: kind === 'program',
+  }
+  if (trouble === 'origin') return { ...box, note: `${noun}, origin`, trouble }
+  if (hasProblem) return { ...box, note: `${noun}, has a problem`, trouble: 'affected' }
+  if (trouble === 'affected') return { ...box, note: `${noun}, affected`, trouble }
+  return { ...box, note: perSecond > 0 ? `${noun}, ${amount(perSecond)}/s` : noun }
+}
+
+/** Gives the ends that are routes their service, so that equal names are different boxes. */
+function withServices(edge: WorkEdge): WorkEdge {
+  const from = callerLabel({ ...callingWork(edge.from), service: edge.from_service })
+  return { ...edge, from, to: callerLabel({ ...callingWork(edge.to), service: edge.to_service }) }
 }

@@ -14,13 +14,14 @@ import { WorkName } from '../parts/work-table.tsx'
 import { visible } from '../words.ts'
 
 export function OneInvestigation({ kind, name }: { readonly kind: string; readonly name: string }) {
-  const query = { kind, name, id: parameter('id') }
+  const service = parameter('service')
+  const query = { kind, name, service, id: parameter('id') }
   const state = useAnswer('/investigation', { query }, INVESTIGATION_EVERY_MS).value
   return (
     <>
       <h1>
         {'Investigation of '}
-        <WorkName kind={kind} name={name} />
+        <WorkName kind={kind} name={name} service={service} />
       </h1>
       <Asked
         state={state}

@@ -179,6 +179,7 @@ function NodeFacts({ node }: { readonly node: NodeDetail }) {
       {[
         ['Cluster', <Name key="" kind="cluster" id={node.cluster_id} />],
         ['Address', <code key="">{named(node.node_id)}</code>],
+        typeof node.service === 'string' && ['Service', named(node.service)],
         typeof node.release === 'string' && ['Release', named(node.release)],
         ['Version', named(node.version ?? '–')],
         ['Started', clock(node.started_at, now.value)],

@@ -9,10 +9,11 @@ import { Asked } from '../parts/asked.tsx'
 import { INVESTIGATION_EVERY_MS, InvestigationParts } from '../parts/investigation.tsx'
 import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
+import { ProblemPath } from '../parts/problem-path.tsx'
 import { KeptProfile } from '../parts/profile.tsx'
 import { Waits } from '../parts/wait-chain.tsx'
 import { isWorkKind, WorkCharts } from '../parts/work-charts.tsx'
-import { WorkName, workPage } from '../parts/work-table.tsx'
+import { shownService, WorkName, workPage } from '../parts/work-table.tsx'
 import { isRangeChosen, wholeRangeQuery } from '../range.ts'
 import { visible } from '../words.ts'
 import { Missing } from './missing.tsx'
@@ -36,6 +37,7 @@ export function OneProblem({ id }: { readonly id: string }) {
     <>
       <h1>{problem.until === null ? 'Problem' : 'Problem that is over'}</h1>
       <ProblemList problems={[problem]} detail="full" isOpen={!(problem.work ?? problem.waits)} />
+      <ProblemPath problem={problem} />
       {problem.investigate_command !== undefined && <Investigated problem={problem} />}
       {problem.profile && mayReadChanges() && <KeptProfile id={problem.profile} />}
       <ProblemCharts problem={problem} />
@@ -95,7 +97,8 @@ function ProblemCharts({ problem }: { readonly problem: Problem }) {
 
 /** Returns the work that the problem names, or else the calls of its node or of the fabric. */
 function scopeOf({ subjects, work }: Problem): Parameters<typeof WorkCharts>[0]['scope'] {
-  if (work !== undefined && isWorkKind(work.kind)) return { kind: work.kind, name: work.name }
+  if (work !== undefined && isWorkKind(work.kind))
+    return { kind: work.kind, name: work.name, service: shownService(work) }
   for (const { id, kind } of subjects) {
     if (kind === 'function') return { kind: 'call', name: id }
     if (kind === 'queue') return { kind: 'message', name: id.slice(id.indexOf('/') + 1) }
@@ -116,10 +119,10 @@ function Moves({ problem: { since, until } }: { readonly problem: Problem }) {
       none="Nothing differed clearly from the time before."
       heads={[['Compared with the hour before']]}
     >
-      {answer.moves.map(({ kind, name, summary }) => (
+      {answer.moves.map(({ kind, name, service, summary }) => (
         <tr key={summary}>
           <td class="wrap">
-            <a href={workPage(kind, name)}>{visible(summary)}</a>
+            <a href={workPage(kind, name, service)}>{visible(summary)}</a>
           </td>
         </tr>
       ))}

@@ -1,6 +1,6 @@
 /** How did one topic, program, lock or other measured thing do over time? */
 import type { ComponentChildren } from 'preact'
-import { link } from '../address.ts'
+import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { faults, problemsOf, problemsOfWork } from '../data/fabric.ts'
 import { InvestigateLink } from '../parts/investigation.tsx'
@@ -41,13 +41,15 @@ export function OneProgram({ name }: { readonly name: string }) {
 export function OneWork({ kind, name }: { readonly kind: string; readonly name: string }) {
   if (kind === 'message') return <QueuesNamed name={name} />
   if (!isWorkKind(kind)) return <Missing what="page" name={`/work/${kind}`} known={[]} />
+  const service = parameter('service')
   return (
     <>
       <Title name={name}>
-        <InvestigateLink kind={kind} name={name} />
+        {service !== undefined && <span class="faint">{` of ${named(service)}`}</span>}
+        <InvestigateLink kind={kind} name={name} service={service} />
       </Title>
-      <ProblemList problems={problemsOfWork(kind, name)} />
-      <WorkCharts scope={{ kind, name }} marked={faults.value} />
+      <ProblemList problems={problemsOfWork(kind, name, service)} />
+      <WorkCharts scope={{ kind, name, service }} marked={faults.value} />
     </>
   )
 }

@@ -29,10 +29,18 @@ const TITLES = {
   size: 'Where the size comes from',
 } as const
 
-export function InvestigateLink(work: { kind: string; name: string; id?: string }) {
+export function InvestigateLink(work: {
+  kind: string
+  name: string
+  service?: string | undefined
+  id?: string
+}) {
   const path = `/investigate/${encodeURIComponent(work.kind)}/${encodeURIComponent(work.name)}`
   return (
-    <a class="investigate" href={link(path, { id: work.id ?? null })}>
+    <a
+      class="investigate"
+      href={link(path, { id: work.id ?? null, service: work.service ?? null })}
+    >
       Investigate
     </a>
   )
@@ -90,8 +98,8 @@ export function InvestigationParts({ found, isSummarised = false }: Investigatio
           />
           <ol class="chain" hidden={chain.length === 1 && isSummarised}>
             {chain.map(({ measure, summary, work }) => (
-              <li key={`${measure} ${work.name} ${work.operation}`}>
-                {visible(summary)} <a href={workPage(work.kind, work.name)}>Charts</a>
+              <li key={`${measure} ${work.service} ${work.name} ${work.operation}`}>
+                {visible(summary)} <a href={workPage(work.kind, work.name, work.service)}>Charts</a>
               </li>
             ))}
           </ol>

@@ -2,7 +2,9 @@
  * Rate, failures, latency and losses of some work over time, split by node, version or caller. The
  * usual range is drawn in, and changes and problems are marked.
  */
+
 import type { ComponentChildren } from 'preact'
+import { callingWork } from '../../../src/core/base/call-graph/caller-label.ts'
 import { knownOperations } from '../../../src/core/wire/monitoring/gap-display.ts'
 import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import type {
@@ -17,7 +19,7 @@ import type { WorkKind } from '../../../src/core/wire/monitoring/work-kinds.ts'
 import { levelUnit } from '../../../src/core/wire/monitoring/work-units.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
-import { now } from '../data/fabric.ts'
+import { namesServices, now } from '../data/fabric.ts'
 import { everyMsOf, useChanges, WORK_EVERY_MS, type WorkScope } from '../data/work-changes.ts'
 import { type RangeQuery, wholeRangeQuery } from '../range.ts'
 import {
@@ -37,7 +39,7 @@ import { GapNotice } from './gap-notice.tsx'
 import { Listing } from './listing.tsx'
 import type { Shown } from './metrics.ts'
 import { DependsOn, ExampleTraces, LevelsTable } from './work-evidence.tsx'
-import { ChangeList, endOf, NumbersTable, WorkName } from './work-table.tsx'
+import { ChangeList, NumbersTable, WorkName } from './work-table.tsx'
 
 const COLOURS = 8
 /** Smaller messages and answers get no chart of their size. */
@@ -80,6 +82,8 @@ const OPERATIONS: Readonly<Record<string, string>> = {
 
 /** In these operations a program receives the work, so it is not a caller. */
 const RECEIVING: ReadonlySet<string> = new Set(['handle', 'deliver'])
+/** The kinds of work that the service which does it, or asks for it, records itself. */
+const IN_SERVICES: ReadonlySet<WorkKind> = new Set(['call', 'dependency', 'resource', 'route'])
 /** The kinds of work that can start other work. */
 const CALLERS: ReadonlySet<WorkKind> = new Set(['call', 'message', 'step', 'route'])
 
@@ -122,9 +126,13 @@ export function WorkCharts(props: WorkChartsProps) {
   const { children, first, gauges, marked, range = wholeRangeQuery(), scope, split } = props
   const [title, ...ofKind] = KINDS[scope.kind]
   const byName = scope.name === undefined ? ['name'] : []
-  const splits = [...new Set([...byName, ...ofKind, ...(split ? [split] : [])])].filter(
-    (one) => one !== 'node' || scope.node === undefined,
-  )
+  const byService =
+    namesServices.value && scope.service === undefined && IN_SERVICES.has(scope.kind)
+      ? ['service']
+      : []
+  const splits = [
+    ...new Set([...byName, ...ofKind, ...byService, ...(split ? [split] : [])]),
+  ].filter((one) => one !== 'node' || scope.node === undefined)
   const by = splits.find((one) => one === (parameter('by') ?? split)) ?? splits[0]
   const query = { ...scope, by, ...range, all: 'true', routes: 'true' }
   const { answer, problem } = useAnswer('/work/series', { query }, everyMsOf(range)).value
@@ -175,7 +183,7 @@ export function WorkCharts(props: WorkChartsProps) {
           />
         ))}
       {scope.name !== undefined && CALLERS.has(scope.kind) && (
-        <DependsOn caller={`${scope.kind}:${scope.name}`} range={range} />
+        <DependsOn caller={`${scope.kind}:${scope.name}`} service={scope.service} range={range} />
       )}
       <ExampleTraces examples={operations.flatMap(({ examples = [] }) => examples)} />
       {operations.length > 0 && (
@@ -352,6 +360,6 @@ function PartName({
   if (label === null) return <span class="faint">none</span>
   if (by === 'name') return <WorkName kind={kind} name={label} />
   if (by !== 'caller' && by !== 'program') return <bdi>{named(label)}</bdi>
-  const end = endOf(label)
+  const end = callingWork(label)
   return isWorkKind(end.kind) ? <WorkName {...end} /> : <WorkName kind="program" name={label} />
 }

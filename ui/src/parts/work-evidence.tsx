@@ -1,5 +1,7 @@
 /** The tables below the charts of some work: its levels, its example traces and what it uses. */
+
 import type { ComponentChildren } from 'preact'
+import { callingWork } from '../../../src/core/base/call-graph/caller-label.ts'
 import type { WorkExample, WorkLine } from '../../../src/core/wire/monitoring/management-work.ts'
 import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
@@ -9,7 +11,7 @@ import type { RangeQuery } from '../range.ts'
 import { amount, clock, duration, named } from '../words.ts'
 import { Heads, Listing } from './listing.tsx'
 import type { Shown } from './metrics.ts'
-import { endOf, NumbersTable, WorkName } from './work-table.tsx'
+import { NumbersTable, WorkName } from './work-table.tsx'
 
 const EXAMPLES_MAX = 3
 const USED_MAX = 20
@@ -75,16 +77,23 @@ export function ExampleTraces({ examples }: { readonly examples: readonly WorkEx
 export function DependsOn({
   caller,
   range,
+  service,
 }: {
   readonly caller: string
+  readonly service: string | undefined
   readonly range: RangeQuery
 }) {
   const query = { ...range, all: 'true', routes: 'true' }
   const { answer } = useAnswer('/work/graph', { query }, 3 * everyMsOf(range)).value
   const rows = (answer?.edges ?? [])
     .filter(({ from, to }) => from === caller && !to.startsWith('program:'))
+    .filter(({ from_service = service }) => service === undefined || from_service === service)
     .slice(0, USED_MAX)
-    .map((edge) => ({ key: edge.to, title: <WorkName {...endOf(edge.to)} />, numbers: edge }))
+    .map((edge) => ({
+      key: `${edge.from_service} ${edge.to}`,
+      title: <WorkName {...callingWork(edge.to)} />,
+      numbers: edge,
+    }))
   if (rows.length === 0) return null
   return (
     <section>

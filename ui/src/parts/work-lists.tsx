@@ -1,4 +1,5 @@
 /** Lists of measured work and resources, for the pages that lead to their charts. */
+import { callerLabel } from '../../../src/core/base/call-graph/caller-label.ts'
 import type { WorkSummary } from '../../../src/core/wire/monitoring/management-work.ts'
 import { useAnswer } from '../data/answer.ts'
 import { everyMsOf, WORK_EVERY_MS } from '../data/work-changes.ts'
@@ -9,7 +10,7 @@ import { GapNotice } from './gap-notice.tsx'
 import { Listing } from './listing.tsx'
 import { mostlyFails } from './recent-work.ts'
 import { useOrder } from './still.ts'
-import { NumbersTable, WorkName, workPage } from './work-table.tsx'
+import { NumbersTable, shownService, WorkName, workPage } from './work-table.tsx'
 
 const ROWS_MAX = 100
 
@@ -27,23 +28,23 @@ export function Subjects({ head, kind, operation, recent = [], title }: Subjects
   const query = { kind, ...wholeRangeQuery() }
   const { answer } = useAnswer('/work', { query }, everyMsOf(wholeRangeQuery())).value
   const isListed = (one: WorkSummary) =>
-    one.kind === kind && one.operation === operation && isFound(one.name)
+    one.kind === kind && one.operation === operation && isFound(one.name, shownService(one) ?? '')
   const failing = new Map(
     recent
       .filter(isListed)
       .filter(mostlyFails)
-      .map((one) => [one.name, one]),
+      .map((one) => [callerLabel(one), one]),
   )
   const sorted = useOrder(
     (answer?.work ?? []).filter(isListed),
-    ({ name }) => name,
-    (a, b) => Number(failing.has(b.name)) - Number(failing.has(a.name)),
+    callerLabel,
+    (a, b) => Number(failing.has(callerLabel(b))) - Number(failing.has(callerLabel(a))),
   )
   const rows = sorted.slice(0, ROWS_MAX).map((one) => {
-    const share = failing.get(one.name)?.failed_percent
+    const share = failing.get(callerLabel(one))?.failed_percent
     const note = share && <div class="crit">{`${whole(share)} % failed in the last minute`}</div>
     return {
-      key: one.name,
+      key: callerLabel(one),
       title: (
         <>
           <WorkName {...one} />

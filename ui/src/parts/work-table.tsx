@@ -1,14 +1,16 @@
 /**
  * Tables of measured work, and the links to the pages of functions, queues, topics and programs.
  */
+
 import type { ComponentChildren } from 'preact'
+import { type CallingWork, identityOf } from '../../../src/core/base/call-graph/caller-label.ts'
 import type {
   ListedChange,
   WorkNumbers,
 } from '../../../src/core/wire/monitoring/management-work.ts'
 import { answersText } from '../../../src/core/wire/monitoring/work-units.ts'
 import { link } from '../address.ts'
-import { now } from '../data/fabric.ts'
+import { namesServices, now } from '../data/fabric.ts'
 import { amount, clock, named, percent, visible, whole } from '../words.ts'
 import { alike } from './alike.ts'
 import { Heads, Listing } from './listing.tsx'
@@ -23,21 +25,40 @@ const PATHS: Readonly<Record<string, string>> = {
   connection: '/programs',
 }
 
-export function workPage(kind: string, name: string): string {
+export const WORK_NOUNS: Readonly<Record<string, string>> = {
+  call: 'function',
+  message: 'queue',
+  publication: 'topic',
+  route: 'HTTP route',
+}
+
+/** @param service That of a route. It is left out of the address if the fabric has only one. */
+export function workPage(kind: string, name: string, service?: string): string {
   const path = Object.hasOwn(PATHS, kind) ? PATHS[kind] : `/work/${encodeURIComponent(kind)}`
-  return link(`${path}/${encodeURIComponent(name)}`)
+  return link(`${path}/${encodeURIComponent(name)}`, {
+    service: shownService({ kind, name, service }) ?? null,
+  })
 }
 
-/** Splits an end of an edge, `KIND:NAME`, into its kind and name. */
-export function endOf(id: string): { readonly kind: string; readonly name: string } {
-  const colon = id.indexOf(':')
-  return { kind: id.slice(0, colon), name: id.slice(colon + 1) }
+/** Returns the service that tells this work from that of other services, if it needs one. */
+export function shownService(work: CallingWork): string | undefined {
+  return namesServices.value ? identityOf(work).service : undefined
 }
 
-/** Names in parentheses, such as `(other)`, stand for several things and have no page. */
-export function WorkName({ kind, name }: { readonly kind: string; readonly name: string }) {
+/**
+ * Names in parentheses, such as `(other)`, stand for several things and have no page.
+ * With `isBare`, the surroundings name the service.
+ */
+export function WorkName(work: CallingWork & { readonly isBare?: boolean }) {
+  const { isBare, kind, name } = work
+  const service = shownService(work)
   const text = <bdi>{named(name)}</bdi>
-  return name.startsWith('(') ? text : <a href={workPage(kind, name)}>{text}</a>
+  return (
+    <>
+      {name.startsWith('(') ? text : <a href={workPage(kind, name, service)}>{text}</a>}
+      {service !== undefined && !isBare && <span class="faint">{` of ${named(service)}`}</span>}
+    </>
+  )
 }
 
 export interface NumbersRow {
@@ -109,10 +130,13 @@ export function ChangeList({ changes }: { readonly changes: readonly ListedChang
     <Listing title="Changes" none="None in this time." heads={[['At', 'w-number'], ['What']]}>
       {rows
         .filter((row) => kept.has(row))
-        .map(({ all, latest: { at, summary } }) => (
+        .map(({ all, latest: { at, labels, summary } }) => (
           <tr key={`${at} ${summary}`}>
             <td>{clock(at, now.value, true)}</td>
             <td class="wrap">
+              {namesServices.value && labels.service && (
+                <span class="faint">{`${named(labels.service)}: `}</span>
+              )}
               {visible(summary)}
               {all.length > 1 && <span class="faint">{` and ${whole(all.length - 1)} alike`}</span>}
             </td>
