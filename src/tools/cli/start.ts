@@ -5,7 +5,7 @@
  */
 import { tourChapters } from './commands.ts'
 import { EXIT_FAILURE, report } from './output/outcome.ts'
-import { showBadDeploy } from './tour/bad-deploy.ts'
+import { showDeepFault } from './tour/deep-fault.ts'
 import { TourFabric } from './tour/fabric.ts'
 import { Tour } from './tour/tour.ts'
 
@@ -29,7 +29,8 @@ const stopped = new Promise<void>((resolve) => {
 
 try {
   const { monitoringUrl, url } = await new Tour(fabric, await tourChapters(), stopping.signal).run()
-  if (monitoringUrl !== null) await showBadDeploy({ url, monitoringUrl }, stopping.signal)
+  if (monitoringUrl !== null)
+    await showDeepFault({ url, monitoringUrl, token: fabric.token }, stopping.signal)
   await stopped
 } catch (error) {
   // Ctrl-C during the tour is not a failure.

@@ -1,5 +1,6 @@
 /** The lines that the `npm start` tour prints, regardless of where its nodes run. */
 export const TOUR_LINES: readonly RegExp[] = [
+  /^ {2}gamma {2}gpu-0 {2}ws:\S+ {2}service shipping {2}owns gpu-0$/m,
   /^ {2}add\(2, 3\) +-> 5$/m,
   /^ {2}primes\(2000000\), in a worker +-> 148933$/m,
   /^ {2}level 2 +-> \{"plan":\{"item":"fig","order":52\}\}$/m,

@@ -1,6 +1,6 @@
 /**
- * Tests `npm start` as users see it: each node runs in its own process, and the dashboard shows the
- * problems that the tour has left behind.
+ * Tests `npm start` as users see it: each node runs in its own process, and the doctor names the
+ * service that the tour has broken.
  */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -37,21 +37,6 @@ describe('npm start', () => {
     })
     expect(states()).toHaveLength(1)
     const [, dashboard = ''] = /^Dashboard: (\S+)\/ui\/$/m.exec(tour.stdout) ?? []
-    const problems = async () => {
-      const { problems } = (await (
-        await fetch(`${dashboard}/mgmt/v1/problems?severity=critical`)
-      ).json()) as {
-        problems: { code: string }[]
-      }
-      return problems.map(({ code }) => code)
-    }
-    // A busy machine may cause additional problems.
-    await vi.waitFor(async () => expect((await problems())[0]).toBe('queue_unattended'), {
-      timeout: 60_000,
-      interval: 200,
-    })
-    const [, mending = ''] = /healthy again: bin\/mpreg (.+)$/m.exec(tour.stdout) ?? []
-    expect(mending).toMatch(/^queue receive orders/)
 
     await tour.printed(/bin\/mpreg monitor status$/m)
     const env = { MPREG_URL: url, MPREG_MONITORING_URL: dashboard }
@@ -67,15 +52,22 @@ describe('npm start', () => {
       outputs.set(line, stdout)
     }
     expect(outputs.get('client list-peers --format table')?.split('\n').length).toBeLessThan(15)
-    expect(outputs.get('queue receive orders --max 10')).toContain('plum')
-    await vi.waitFor(async () => expect(await problems()).not.toContain('queue_unattended'), {
-      timeout: 60_000,
-      interval: 200,
+    expect(outputs.get('queue receive orders --max 10')).toMatch(/order\W+5/)
+
+    await vi.waitFor(() => expect(tour.stdout).toContain('# rolls it back'), {
+      timeout: 240_000,
+      interval: 500,
     })
-    const found = /Found after \d+ s: .*price\.quote.* 1\.1\.0/
-    await vi.waitFor(() => expect(tour.stdout).toMatch(found), { timeout: 240_000, interval: 500 })
+    const [, report = ''] = tour.stdout.split('\n$ bin/mpreg doctor')
+    expect(report).toMatch(
+      /^warning: Calls of 'checkout' .* 'delivery\.estimate' of shipping in version 1\.1\.0 take/m,
+    )
+    expect(report).toContain(
+      'storefront checkout → orders order.place → inventory stock.reserve → shipping delivery.estimate',
+    )
+    expect(report).toContain('what to do: Undo that change, if you can. Otherwise: Run mpreg trace')
     tour.process.kill('SIGTERM')
-    expect(await tour.finished).toMatchObject({ code: 0, stderr: '' })
+    expect(await tour.finished).toMatchObject({ code: 0, stderr: 'Nodes examined: 5.\n' })
     expect(states()).toEqual([])
   })
 })

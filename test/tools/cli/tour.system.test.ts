@@ -1,4 +1,4 @@
-/** Runs the tour of `npm start` up to the bad deploy, which tour.long.test.ts waits for. */
+/** Runs the tour of `npm start` up to its last fault, which tour.long.test.ts waits for. */
 import { readFileSync } from 'node:fs'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { tourChapters } from '../../../src/tools/cli/commands.ts'

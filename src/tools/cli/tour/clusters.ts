@@ -1,5 +1,6 @@
 /**
- * Defines the federation that `npm start` runs, with the cluster, resources and seeds of each node.
+ * Defines the federation that `npm start` runs, with the service, cluster, resources and seeds of
+ * each node.
  */
 import { join } from 'node:path'
 import type { SettingsInput } from '../../../node/app/index.ts'
@@ -19,6 +20,7 @@ const BRIDGES: Readonly<Record<TourCluster, readonly TourCluster[]>> = {
 }
 
 interface TourRole {
+  readonly service: string
   readonly cluster: TourCluster
   readonly resources: readonly string[]
   /** Whether the node has queues, which it stores on disk. */
@@ -30,11 +32,28 @@ interface TourRole {
 }
 
 export const TOUR_ROLES: Readonly<Record<TourNode, TourRole>> = {
-  front: { cluster: 'alpha', resources: [], hasSystems: true, seeds: ['shop'] },
-  shop: { cluster: 'alpha', resources: [], seeds: ['front'] },
-  till: { cluster: 'beta', resources: ['ledger'], seeds: ['depot', 'front'] },
-  depot: { cluster: 'beta', resources: [], hasQueues: true, seeds: ['till', 'front'] },
-  'gpu-0': { cluster: 'gamma', resources: ['gpu-0'], seeds: ['till', 'depot'] },
+  front: {
+    service: 'storefront',
+    cluster: 'alpha',
+    resources: [],
+    hasSystems: true,
+    seeds: ['shop'],
+  },
+  shop: { service: 'orders', cluster: 'alpha', resources: [], seeds: ['front'] },
+  till: { service: 'billing', cluster: 'beta', resources: ['ledger'], seeds: ['depot', 'front'] },
+  depot: {
+    service: 'inventory',
+    cluster: 'beta',
+    resources: [],
+    hasQueues: true,
+    seeds: ['till', 'front'],
+  },
+  'gpu-0': {
+    service: 'shipping',
+    cluster: 'gamma',
+    resources: ['gpu-0'],
+    seeds: ['till', 'depot'],
+  },
 }
 
 /**
@@ -46,10 +65,11 @@ export function tourSettings(
   directory: string,
   chapters: readonly TourChapter[],
 ): SettingsInput {
-  const { cluster, hasQueues, hasSystems, resources } = TOUR_ROLES[name]
+  const { cluster, hasQueues, hasSystems, resources, service } = TOUR_ROLES[name]
   return {
     ...(hasSystems && Object.assign({}, ...chapters.map(({ settings }) => settings))),
     name,
+    service,
     clusterId: cluster,
     resources: [...resources],
     persistenceConfig: { mode: 'memory' },

@@ -5,24 +5,26 @@
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { Node } from '../../../node/app/index.ts'
+import {
+  registerCheckout,
+  registerDeliveries,
+  registerOrders,
+  registerPayments,
+  registerReservations,
+} from './checkout.ts'
 import type { TourNode } from './clusters.ts'
 
 /** Net prices, in cents. */
 const PRICES: Readonly<Record<string, number>> = { apple: 40, pear: 55, fig: 120 }
 const STOCK: Readonly<Record<string, number>> = { apple: 300, pear: 12, fig: 48 }
 const VAT_PERCENT = 8
-/** How long each version of `price.quote` takes. */
-const QUOTE_MS: ReadonlyMap<string, number> = new Map([
-  ['1.0.0', 8],
-  ['1.1.0', 450],
-])
 
 const samples: Readonly<Record<TourNode, readonly ((node: Node) => void)[]>> = {
-  front: [registerRoute, registerCheckout],
-  shop: [registerPrices, registerQuotes, registerStock],
-  till: [registerSums, registerStock],
-  'gpu-0': [registerWork],
-  depot: [registerStock, registerFulfilment],
+  front: [registerRoute, registerGifts, registerCheckout],
+  shop: [registerPrices, registerStock, registerOrders],
+  till: [registerSums, registerStock, registerPayments],
+  'gpu-0': [registerWork, registerDeliveries],
+  depot: [registerStock, registerFulfilment, registerReservations],
 }
 
 export function registerSamples(node: Node, as: TourNode): void {
@@ -90,39 +92,11 @@ function registerFulfilment(node: Node): void {
   })
 }
 
-function registerCheckout(node: Node): void {
-  node.register('checkout', (item: string) => node.call('price.quote', item), {
-    params: { item: 'str' },
-    returns: 'float',
-    doc: 'Sells an item. It calls price.quote.',
-  })
+function registerGifts(node: Node): void {
   node.register('gift.wrap', (item: string) => node.call('shop.price', item), {
     params: { item: 'str' },
     returns: 'dict',
     doc: 'Prices an item as a gift. It calls shop.price, which fails for an unknown item.',
-  })
-}
-
-/** Registers a function whose next version is much slower, and one that deploys either version. */
-function registerQuotes(node: Node): void {
-  function deploy(version: string): string {
-    const ms = QUOTE_MS.get(version)
-    if (ms === undefined)
-      throw new RangeError(`there are only ${[...QUOTE_MS.keys()].join(' and ')}`)
-    node.unregister('price.quote')
-    node.register('price.quote', (item: string) => setTimeout(ms, netPrice(item) / 100), {
-      version,
-      params: { item: 'str' },
-      returns: 'float',
-      doc: 'Quotes the price of an item.',
-    })
-    return `price.quote ${version} runs`
-  }
-  deploy('1.0.0')
-  node.register('shop.deploy', deploy, {
-    params: { version: 'str' },
-    returns: 'str',
-    doc: 'Replaces price.quote by version 1.0.0, or by 1.1.0, which is slow.',
   })
 }
 

@@ -72,7 +72,6 @@ export class Tour {
       this.#chapter(title)
       await show(client, answer)
     }
-    await this.#leaveProblem(client, url)
     heading('Your turn')
     say(`The nodes stay up until Ctrl-C. In another terminal (any node will do):
 
@@ -119,8 +118,9 @@ The page Troubleshooting, docs/operate/troubleshooting.md, shows how to collect 
         this.#frontMonitoring = monitoringUrl
         say(`Dashboard: ${monitoringUrl}/ui/`)
       }
-      const { cluster, hasQueues, hasSystems, resources } = TOUR_ROLES[name]
+      const { cluster, hasQueues, hasSystems, resources, service } = TOUR_ROLES[name]
       const features = [
+        `service ${service}`,
         hasSystems && `has ${this.#systems.map(({ has }) => has).join(', ')}`,
         hasQueues && 'has queues and workflows, on disk',
         resources.length > 0 && `owns ${resources.join(', ')}`,
@@ -271,7 +271,7 @@ The page Troubleshooting, docs/operate/troubleshooting.md, shows how to collect 
       'Kill one node, stop another, and keep calling. An order waits on the killed node',
     )
     await client.call('queue_create', 'orders', {}, TOUR_ROLES.depot.cluster)
-    await sendOrder(client, 'to depot', { order: 3, item: 'pear' })
+    await sendOrder(client, { order: 3, item: 'pear' })
     const load = callWithoutEnd(client)
     try {
       await sleep(500)
@@ -303,10 +303,11 @@ The page Troubleshooting, docs/operate/troubleshooting.md, shows how to collect 
     } finally {
       say(`  meanwhile stock.of("pear"): ${await load.stop()}`)
     }
-    say('  starting depot and till again, which takes some seconds')
+    say('  starting till and depot again, which takes some seconds')
     const returning = performance.now()
-    await this.#fabric.start('depot')
+    // A node takes the lowest free port, so in this order each returns to its former address.
     await this.#fabric.start('till')
+    await this.#fabric.start('depot')
     await this.#until(
       'both back',
       async () =>
@@ -320,17 +321,6 @@ The page Troubleshooting, docs/operate/troubleshooting.md, shows how to collect 
     )
     answer('train("resnet")', await train(client))
     answer('depot delivers the order', await receiveOrder(client))
-  }
-
-  /**
-   * Leaves a problem for the user to find in the dashboard. The queue's only consumer has just
-   * stopped, so a new order waits with no one to process it.
-   */
-  async #leaveProblem(client: Client, url: string): Promise<void> {
-    this.#chapter('Lose the only consumer of a queue, and find out from the dashboard')
-    await sendOrder(client, 'to nobody', { order: 4, item: 'plum' })
-    say(`  In a quarter of a minute the dashboard says what is wrong, why, and what to do: ${this.#frontMonitoring}/ui/
-  Take the order, and it is healthy again: bin/mpreg queue receive orders --url ${url}`)
   }
 
   #monitor(url: string): MonitorClient {
@@ -396,9 +386,9 @@ function sayRoute({ candidates, forwarding_plan: plan }: RouteTrace): void {
   }
 }
 
-async function sendOrder(client: Client, to: string, order: object): Promise<void> {
+async function sendOrder(client: Client, order: object): Promise<void> {
   const { success } = (await client.call('queue_send', 'orders', order)) as { success: boolean }
-  answer(`queue_send("orders"), ${to}`, { success })
+  answer('queue_send("orders"), to depot', { success })
 }
 
 async function receiveOrder(client: Client): Promise<unknown> {
