@@ -67,6 +67,8 @@ export async function runVitest(options: VitestOptions): Promise<string> {
           MPREG_TEST_FILES: files && list,
           MPREG_TEST_RESULTS: report,
           MPREG_TEST_WATCH: states,
+          // A node without a data directory would find what it wrote in an earlier run.
+          XDG_STATE_HOME: path.join(folder, 'state'),
         },
         // A killed worker could not stop the servers that its tests had started.
         endsGroup: () => watch.hangs > 0,

@@ -145,7 +145,8 @@ describe.each(Object.entries(PLACES))('a queue %s', (_place, settingsOf) => {
     await act('mails', 'delete', confirm)
     expect(queuesOf(elm).get('mails')).toBeUndefined()
 
-    const { records } = (await oak.json('/mgmt/v1/audit', { headers: OPERATOR })).body
+    const { answered, records } = (await oak.json('/mgmt/v1/audit', { headers: OPERATOR })).body
+    expect(answered, 'a node that has just joined is asked too').toBe(2)
     expect(records.map(({ action }: { action: string }) => action)).toEqual(
       [
         ...['redrive', 'pause', 'move', 'move', 'resume', 'move', 'move', 'delete-messages'],

@@ -373,12 +373,12 @@ function nodeIn({ subjects }: AuditRecord): string | null {
   return subjects.find(({ kind }) => kind === 'node')?.id ?? null
 }
 
-/** Returns a function that lists the other nodes that can be queried now. */
+/** Returns a function that lists the other nodes that can be queried now, also new ones. */
 function askableRows(table: NodeTable, asking: OwnAsking<SelfAnswers>, nodeId: string) {
   return (isWanted: (row: NodeRow) => boolean = () => true): readonly NodeRow[] => {
     const askable = asking.askableNodes()
-    return table
-      .rows()
+    const hasJoined = !askable.isSubsetOf(table.byId())
+    return (hasJoined ? table.freshRows() : table.rows())
       .filter((row) => row.node_id !== nodeId && row.status !== 'unavailable' && isWanted(row))
       .filter((row) => askable.has(row.node_id))
   }
