@@ -350,12 +350,14 @@ function isExplained(degradation: Degradation): boolean {
 
 function remedyOf(
   degradation: Degradation,
-  { coinciding, harm }: Related,
+  related: Related,
   { cause, remedy: ofAccount, undoes }: AccountWords,
   deploy: string | undefined,
 ): string {
   const { change } = degradation
-  const isUndone = change !== undefined && change.kind !== 'start' && harm === 'warning'
+  const { coinciding } = related
+  const isHarmful = severityAndHarmOf(degradation, related).severity === 'warning'
+  const isUndone = change !== undefined && change.kind !== 'start' && isHarmful
   // Failures that come of an answer are no sign of an overload, and neither are the retries of a
   // step that throws, which have their back-off.
   const isThrown = degradation.series.kind === 'step' && !hasTimedOut(degradation)

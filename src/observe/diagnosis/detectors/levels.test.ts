@@ -214,6 +214,30 @@ describe('the heap', () => {
     expect(bench.roots()[0]?.finding).toMatchObject({ wantsProfile: 'heap', node: 'ws://app-4' })
   })
 
+  it('is not blamed on the first start of a service, before which there was no release', () => {
+    const bench = new Bench()
+    const start = (node: string, at: number) =>
+      bench.judge.changed({ at, kind: 'release', summary: node, labels: { node, release: 'r2' } })
+    start('app-1', 8)
+    bench.run(1, heap(50, 'app-1'))
+    start('app-4', 12)
+    expect(bench.vary(16, (step) => [...heap(50, 'app-1'), ...heap(50 + 10 * step)])).toEqual([
+      expect.not.stringContaining('after a change'),
+    ])
+    expect(bench.roots()[0]?.finding.remedy).not.toContain('Undo')
+  })
+
+  it('gets no advice to undo its release while it may only be filling a cache', () => {
+    const bench = afterDeploy()
+    expect(bench.vary(16, (step) => heap(50 + 3 * step))).toEqual([
+      expect.stringContaining('after a change'),
+    ])
+    expect(bench.roots()[0]?.finding).toMatchObject({
+      severity: 'info',
+      remedy: expect.not.stringContaining('Undo'),
+    })
+  })
+
   it('is not blamed on a release in which it was steady at first', () => {
     const bench = afterDeploy()
     bench.run(6, heap(50))

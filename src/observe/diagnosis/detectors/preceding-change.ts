@@ -41,7 +41,7 @@ const LASTING: Partial<Record<ScopeLabel, WorkChange['kind']>> = {
 /**
  * Returns the changes that fit, the most specific first. A rolling deploy counts as its first step.
  * @param healthyAt The start of the last interval with work before the onset, in Unix seconds.
- * @param harmless The result of {@link harmlessRollouts}.
+ * @param harmless The results of {@link harmlessRollouts} and {@link firstRollouts}.
  */
 export function precedingChanges(
   degradation: Degradation,
@@ -130,6 +130,25 @@ export function harmlessRollouts(
   return [...Map.groupBy(latest, rolloutOf)]
     .filter(([, steps]) => wasHarmless(steps, degradation))
     .map(([rollout]) => rollout)
+}
+
+/**
+ * Returns the deploys that began before the baseline, and have replaced no known release. Their
+ * later steps only add instances of the code that the baseline has always measured.
+ */
+export function firstRollouts(
+  { spared }: Degradation,
+  earlier: readonly WorkChange[],
+  later: readonly WorkChange[],
+): string[] {
+  const known = [...earlier, ...later, ...spared].map(({ labels }) => labels)
+  const hasOtherRelease = (first: WorkChange): boolean =>
+    known.some(
+      (labels) =>
+        ![undefined, first.labels.release].includes(labels.release) &&
+        isOfSameService(first, labels),
+    )
+  return earlier.filter((one) => one.kind === 'release' && !hasOtherRelease(one)).map(rolloutOf)
 }
 
 function rolloutOf({ labels }: WorkChange): string {

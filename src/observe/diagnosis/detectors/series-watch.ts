@@ -21,7 +21,12 @@ import {
   usedToEnd,
 } from './open-work.ts'
 import type { IntervalRows } from './own-past.ts'
-import { type FabricPast, harmlessRollouts, precedingChanges } from './preceding-change.ts'
+import {
+  type FabricPast,
+  firstRollouts,
+  harmlessRollouts,
+  precedingChanges,
+} from './preceding-change.ts'
 import { isPrivateTopic } from './private-topics.ts'
 import { relapseIn } from './relapse.ts'
 import { type Outlier, outliersIn } from './siblings.ts'
@@ -417,10 +422,15 @@ export class SeriesWatch {
       // What happened before the baseline began cannot explain a departure from it. But work
       // that is new, and has been wrong from its beginning, may have come with a deploy.
       const isInborn = this.#isNew && since <= this.#firstAt
-      const later = changes.filter(
-        ({ at, kind }) => one.isStanding || at > this.#firstAt || (isInborn && kind !== 'start'),
+      const { earlier = [], later = [] } = Object.groupBy(changes, ({ at, kind }) =>
+        one.isStanding || at > this.#firstAt || (isInborn && kind !== 'start')
+          ? 'later'
+          : 'earlier',
       )
-      const harmless = known?.harmless ?? harmlessRollouts(one, later)
+      const harmless = known?.harmless ?? [
+        ...harmlessRollouts(one, later),
+        ...firstRollouts(one, earlier, later),
+      ]
       const fitting = precedingChanges(
         { ...one, since, flood },
         { changes: later, hasLeft },
