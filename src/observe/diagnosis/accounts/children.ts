@@ -117,9 +117,12 @@ export function accountOfSize(books: Books, operation: string | undefined): Chil
 
 /**
  * Says where the running work is now, which also counts the work that never ends. The amount is how
- * many units are running on average.
+ * many units are running on average. It exceeds `own` if a child goes on after its unit has ended.
  */
-export function accountOfRunning(books: Books, operation: string | undefined): ChildAccount {
+export function accountOfRunning(
+  books: Books,
+  operation: string | undefined,
+): ChildAccount & { readonly own: Change } {
   const running = (sheet: Sheet, ended: Sums, isOpen: (line: Line) => boolean): number => {
     const open = sheet.lines.filter(({ line }) => line.operation === OPEN_WORK && isOpen(line))
     const openMs = open.reduce((sum, { sums }) => sum + sums.openMs, 0)
@@ -144,7 +147,7 @@ export function accountOfRunning(books: Books, operation: string | undefined): C
     Math.max(own[time], ...children.map((one) => one.amount[time]))
   const amount = { before: most('before'), now: most('now') }
   const terms = children.map((child) => ({ ...child, share: per(child.amount.now, amount.now) }))
-  return { amount, terms: bounded(terms) }
+  return { amount, own, terms: bounded(terms) }
 }
 
 function byChildren(

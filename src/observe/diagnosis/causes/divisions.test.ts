@@ -195,16 +195,21 @@ describe.each<[string, Case[]]>([
         [],
       ],
       [
-        'a sudden wait',
-        call('failures', { '': took(100, 300, { failures: 40 }), [DB]: took(100, 240) }),
-        ['waits → delayed: dependency:db 0.8'],
+        'a sudden wait that it gives up',
+        call('failures', { '': took(100, 300, { failures: 40 }), [DB]: took(100, 320) }),
+        ['waits → delayed: dependency:db 1'],
+      ],
+      [
+        'no sudden wait that it sits out',
+        call('failures', { '': took(100, 300, { failures: 40 }), [DB]: took(100, 280) }),
+        [],
       ],
       [
         'no wait that is older',
         call(
           'failures',
-          { '': took(100, 300, { failures: 40 }), [DB]: took(100, 240) },
-          { lately: { '': took(100, 151) } },
+          { '': took(100, 300, { failures: 40 }), [DB]: took(100, 320) },
+          { lately: { '': took(100, 161) } },
         ),
         [],
       ],

@@ -332,7 +332,8 @@ function ofTimeouts(one: Degradation, books: Books): WorkStep[] {
 
 /**
  * Work that begins to fail just as it begins to wait for a child has probably given up on it, if
- * that child is slow often enough.
+ * that child is slow often enough and outlasts it. Work that waits for the child's answer, and
+ * fails all the same, has a second fault.
  */
 function ofSuddenWait(one: Degradation, { before, lately = before, now }: Books): WorkStep[] {
   const { series } = one
@@ -341,7 +342,8 @@ function ofSuddenWait(one: Degradation, { before, lately = before, now }: Books)
   // No work gives up after a few more milliseconds.
   const isLong = 1000 * now.seconds * growthOf(running.amount) >= NOTICEABLE_MS * count
   const isSudden = isLong && running.amount.now >= 2 * running.amount.before
-  const parts = isSudden ? ofChildren('waits', running, { before: lately, now }) : []
+  const terms = running.terms.filter(({ amount }) => isSudden && amount.now > running.own.now)
+  const parts = ofChildren('waits', { ...running, terms }, { before: lately, now })
   return parts.map((each) => ({ ...each, cases: casesOf(one) }))
 }
 

@@ -120,11 +120,11 @@ describe('a cause', () => {
     expect(summary).not.toContain('added time is in requests')
   })
 
-  const withDatabase = (ms: number, failures = 0) => {
-    const errors = { x: { count: failures, example: 'gave up' } }
+  const withDatabase = (ms: number, failures = 0, waitedMs = ms) => {
+    const errors = { x: { count: failures, example: 'not available' } }
     return [
       quote({
-        ...timed(30, ms + 1),
+        ...timed(30, waitedMs + 1),
         own: timed(30, 1).total,
         ...(failures && { failures, errors }),
       }),
@@ -133,7 +133,14 @@ describe('a cause', () => {
   }
 
   it('may be a slow dependency of work that gives up, whatever its error says', () => {
+    expect(afterHealthyMinute(withDatabase(9)).run(7, withDatabase(3_000, 20, 2_000))).toEqual([
+      expect.stringMatching(/^Requests to db.test take/),
+    ])
+  })
+
+  it('is not a slow dependency whose answers the failing work still waits for', () => {
     expect(afterHealthyMinute(withDatabase(9)).run(7, withDatabase(3_000, 20))).toEqual([
+      expect.stringMatching(/^67 % of calls of 'quote' .*fail/),
       expect.stringMatching(/^Requests to db.test take/),
     ])
   })
