@@ -102,10 +102,22 @@ export function isOverrun(books: Books, kind: WorkKind, reason = ''): boolean {
     return false
   const { arrival, service } = stagesOf(kind, undefined)
   const { before, now } = rateOf(books, arrival)
-  const done = changeOf(books, (sheet) =>
-    per(sheet.own(service).count - sheet.own(service).failures, sheet.seconds),
+  return now > GROWTH_MIN * before && growthOf(successesOf(books, service)) >= 0
+}
+
+/**
+ * Overloaded work goes on serving what it can. If less succeeds than before, its added arrivals are
+ * retries.
+ */
+export function servesLess(books: Books, operation: string | undefined): boolean {
+  const { before, now } = successesOf(books, operation)
+  return before > GROWTH_MIN * now
+}
+
+function successesOf(books: Books, operation: string | undefined): Change {
+  return changeOf(books, (sheet) =>
+    per(sheet.own(operation).count - sheet.own(operation).failures, sheet.seconds),
   )
-  return now > GROWTH_MIN * before && growthOf(done) >= 0
 }
 
 /** Returns how many operations end in a second. */

@@ -8,7 +8,7 @@ import {
   took,
 } from '../../../../test/support/cause-bench.ts'
 import { afterHealthyMinute, NAMES, row, timed } from '../../../../test/support/judge-bench.ts'
-import type { WorkChange } from '../../../core/wire/index.ts'
+import { WAIT_FOR_POOL, type WorkChange } from '../../../core/wire/index.ts'
 import type { Degradation } from '../detectors/degradation.ts'
 import { findingsAbout } from './degradation-findings.ts'
 
@@ -327,4 +327,19 @@ it('does not hold a finding again that has been listed', () => {
   const isMinorAfter = (earlier: typeof listed) =>
     [...findingsAbout([early], { ...NAMES, busyNodes, earlier }).keys()][0]?.minor
   expect([isMinorAfter(listed), isMinorAfter(held)]).toEqual([undefined, true])
+})
+
+it.each([
+  ['serves nothing while its users retry', 300, { kind: 'dependency', name: 'db' }],
+  ['serves as much as before, and gets more', 200, undefined],
+])('knows whether to look at the holders of a pool that %s', (_, failures, stuck) => {
+  const books = {
+    before: { acquire: took(100, 1) },
+    now: { acquire: took(300, 2_000, { failures }) },
+  }
+  const [timeouts] = findings(
+    degraded('dependency:db acquire', 'failures', { error: 'timeout', ...books }),
+    degraded('dependency:db acquire', 'surged', { levels: { now: 30, usual: 10 }, ...books }),
+  )
+  expect(timeouts?.stuck).toEqual(stuck && { ...stuck, reason: WAIT_FOR_POOL })
 })

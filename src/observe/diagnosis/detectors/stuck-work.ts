@@ -2,18 +2,22 @@
 import { identityOf } from '../../../core/base/index.ts'
 import type { StuckWork } from '../../../core/telemetry/index.ts'
 import { OPEN_WORK, WAIT_FOR_POOL, workflowOfQueue } from '../../../core/wire/index.ts'
+import { servesLess } from '../accounts/load.ts'
 import { type Degradation, effectOf, hasTimedOut, loopOf } from './degradation.ts'
 
 const LOCK_LEVELS: ReadonlySet<string | undefined> = new Set(['lock_waits', 'contention'])
 
 /** @param surge The rise in traffic that has come with the degradation, if there is one. */
 export function stuckWorkOf(degradation: Degradation, surge?: Degradation): StuckWork | undefined {
-  const { flood, reading, series, symptom } = degradation
+  const { books, flood, reading, series, symptom } = degradation
   const { kind, name, operation } = series
   if (kind === 'database')
     return LOCK_LEVELS.has(operation) ? { kind, name, reason: operation } : undefined
-  // A flood waits for consumers that are doing nothing wrong.
-  if ((flood ?? surge) !== undefined || !isHeldUp(degradation)) return undefined
+  // A flood waits for consumers that are doing nothing wrong. But a pool that hands out fewer
+  // connections than before is held up, however often its users ask again.
+  const isClogged = operation === 'acquire' && books !== undefined && servesLess(books, operation)
+  const isFlooded = (flood ?? surge) !== undefined && !isClogged
+  if (isFlooded || !isHeldUp(degradation)) return undefined
   const reason = reading?.labels.reason
   switch (kind) {
     case 'dependency':
