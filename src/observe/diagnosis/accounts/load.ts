@@ -106,15 +106,10 @@ export function isOverrun(books: Books, kind: WorkKind, reason = ''): boolean {
 }
 
 /**
- * Overloaded work goes on serving what it can. If less succeeds than before, its added arrivals are
- * retries.
+ * Returns how many operations succeed in a second. Overloaded work goes on serving what it can, so
+ * if this has fallen, its added arrivals are retries.
  */
-export function servesLess(books: Books, operation: string | undefined): boolean {
-  const { before, now } = successesOf(books, operation)
-  return before > GROWTH_MIN * now
-}
-
-function successesOf(books: Books, operation: string | undefined): Change {
+export function successesOf(books: Books, operation: string | undefined): Change {
   return changeOf(books, (sheet) =>
     per(sheet.own(operation).count - sheet.own(operation).failures, sheet.seconds),
   )

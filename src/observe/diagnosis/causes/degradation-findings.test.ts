@@ -330,16 +330,12 @@ it('does not hold a finding again that has been listed', () => {
 })
 
 it.each([
-  ['serves nothing while its users retry', 300, { kind: 'dependency', name: 'db' }],
-  ['serves as much as before, and gets more', 200, undefined],
-])('knows whether to look at the holders of a pool that %s', (_, failures, stuck) => {
-  const books = {
-    before: { acquire: took(100, 1) },
-    now: { acquire: took(300, 2_000, { failures }) },
-  }
+  ['serves nothing while its users retry', 1, { kind: 'dependency', name: 'db' }],
+  ['serves as much as before, and gets more', 0.67, undefined],
+])('knows whether to look at the holders of a pool that %s', (_, now, stuck) => {
   const [timeouts] = findings(
-    degraded('dependency:db acquire', 'failures', { error: 'timeout', ...books }),
-    degraded('dependency:db acquire', 'surged', { levels: { now: 30, usual: 10 }, ...books }),
+    degraded('dependency:db acquire', 'failures', { error: 'timeout', levels: { now, usual: 0 } }),
+    degraded('dependency:db acquire', 'surged', { levels: { now: 30, usual: 10 } }),
   )
   expect(timeouts?.stuck).toEqual(stuck && { ...stuck, reason: WAIT_FOR_POOL })
 })

@@ -222,6 +222,11 @@ describe.each<[string, Case[]]>([
         ['children → failed: dependency:db 0.25', 'arrivals → traffic-surged: call:f 0.75 upward'],
       ],
       [
+        'no load, if less succeeds, so that the added calls are retries',
+        call('failures', { '': took(180, 400, { failures: 90 }), [DB]: took(180, 320) }),
+        [],
+      ],
+      [
         'older load that slows it',
         call(
           'failures',

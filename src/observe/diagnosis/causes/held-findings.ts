@@ -4,7 +4,7 @@
  * have another judge. A finding that is held can still be a consequence, or explain another
  * problem.
  */
-import { GROWTH_MIN, rateOf, servesLess } from '../accounts/load.ts'
+import { GROWTH_MIN, rateOf, successesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { type Change, changeOf } from '../accounts/time.ts'
 import { affectedValues, type Degradation } from '../detectors/degradation.ts'
@@ -53,7 +53,9 @@ function hasMoreLoad({ books, series: { operation } }: Degradation): boolean {
   const size = changeOf(books, (sheet) =>
     per(sheet.own(operation).bytes, sheet.own(operation).count),
   )
-  return (hasGrown(rateOf(books, operation)) && !servesLess(books, operation)) || hasGrown(size)
+  const served = successesOf(books, operation)
+  const areRetries = served.before > GROWTH_MIN * served.now
+  return (hasGrown(rateOf(books, operation)) && !areRetries) || hasGrown(size)
 }
 
 /** A busy event loop delays all that its process measures, and its requests before they begin. */

@@ -33,6 +33,7 @@ import {
   type LoadFactor,
   rateOf,
   stagesOf,
+  successesOf,
 } from '../accounts/load.ts'
 import { refusedAsFailed } from '../accounts/refusals.ts'
 import { type Books, per } from '../accounts/sheet.ts'
@@ -171,7 +172,8 @@ function ofOwnEdge(one: Degradation, books: Books, harm: 'time' | 'failures', sh
 
 /**
  * Work is overloaded if more of it arrives, and it has either become slow or begun to fail just as
- * the traffic rose. A bug that appears later in a busy hour does neither.
+ * the traffic rose. A bug that appears later in a busy hour does neither. A bug whose callers retry
+ * brings more arrivals too, but fewer successes.
  */
 function ofOverload(one: Degradation, books: Books): WorkStep[] {
   const { series } = one
@@ -181,6 +183,7 @@ function ofOverload(one: Degradation, books: Books): WorkStep[] {
   const ms = changeOf(books, (sheet) => per(sheet.own(operation).ms, sheet.own(operation).count))
   const sudden = rateOf({ before: books.lately ?? books.before, now: books.now }, operation)
   if (!hasGrown(rateOf(books, operation)) || !(hasGrown(ms) || hasGrown(sudden))) return []
+  if (!hasTimedOut(one) && growthOf(successesOf(books, operation)) < 0) return []
   const { terms } = accountOfFailures(books, operation, hasTimedOut(one))
   const own = terms.reduce((left, { share }) => left - share, 1)
   return [part('arrivals', faults.traffic('surged', series), own)]
@@ -497,9 +500,9 @@ function ofRetries({ series }: Degradation, books: Books): WorkStep[] {
   const failures = changeOf(books, (sheet) =>
     per(sheet.own(series.operation).failures, sheet.seconds),
   )
-  const rate = rateOf(books, series.operation)
-  if (rate.now - failures.now > GROWTH_MIN * (rate.before - failures.before)) return []
-  const share = per(growthOf(failures), growthOf(rate))
+  const served = successesOf(books, series.operation)
+  if (served.now > GROWTH_MIN * served.before) return []
+  const share = per(growthOf(failures), growthOf(rateOf(books, series.operation)))
   return [part('retries', faults.failing(series), share)]
 }
 

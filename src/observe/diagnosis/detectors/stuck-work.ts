@@ -2,21 +2,19 @@
 import { identityOf } from '../../../core/base/index.ts'
 import type { StuckWork } from '../../../core/telemetry/index.ts'
 import { OPEN_WORK, WAIT_FOR_POOL, workflowOfQueue } from '../../../core/wire/index.ts'
-import { servesLess } from '../accounts/load.ts'
+import { GROWTH_MIN } from '../accounts/load.ts'
 import { type Degradation, effectOf, hasTimedOut, loopOf } from './degradation.ts'
 
 const LOCK_LEVELS: ReadonlySet<string | undefined> = new Set(['lock_waits', 'contention'])
 
 /** @param surge The rise in traffic that has come with the degradation, if there is one. */
 export function stuckWorkOf(degradation: Degradation, surge?: Degradation): StuckWork | undefined {
-  const { books, flood, reading, series, symptom } = degradation
+  const { flood, reading, series, symptom } = degradation
   const { kind, name, operation } = series
   if (kind === 'database')
     return LOCK_LEVELS.has(operation) ? { kind, name, reason: operation } : undefined
-  // A flood waits for consumers that are doing nothing wrong. But a pool that hands out fewer
-  // connections than before is held up, however often its users ask again.
-  const isClogged = operation === 'acquire' && books !== undefined && servesLess(books, operation)
-  const isFlooded = (flood ?? surge) !== undefined && !isClogged
+  // A flood waits for consumers that are doing nothing wrong.
+  const isFlooded = flood !== undefined || (surge !== undefined && !isClogged(degradation, surge))
   if (isFlooded || !isHeldUp(degradation)) return undefined
   const reason = reading?.labels.reason
   switch (kind) {
@@ -39,6 +37,15 @@ export function stuckWorkOf(degradation: Degradation, surge?: Degradation): Stuc
     default:
       return undefined
   }
+}
+
+/**
+ * A pool that hands out fewer connections than before is held up, however often its users ask
+ * again. The account cannot show that, because it has the pools of all services for this server.
+ */
+function isClogged({ levels, series, symptom }: Degradation, surge: Degradation): boolean {
+  if (series.operation !== 'acquire' || symptom !== 'failures') return false
+  return GROWTH_MIN * (1 - levels.now) * surge.levels.now < (surge.levels.usual ?? 0)
 }
 
 function isHeldUp(degradation: Degradation): boolean {
