@@ -1,6 +1,7 @@
 /** Accounts for failures, sizes and unfinished work by the children of that work. */
 import { OPEN_WORK, WAIT_FOR_HANDLER, WAIT_FOR_STEP } from '../../../core/wire/index.ts'
 import { endedLineOf, type Line, lineKey, type Sums } from './entries.ts'
+import { GROWTH_MIN } from './load.ts'
 import { type Books, linesIn, per, type Sheet, unitsOf } from './sheet.ts'
 import { type Change, changeOf, growthOf, hasChildren } from './time.ts'
 
@@ -108,7 +109,10 @@ export function multipliedUseOf(
     each(({ count }) => count),
     each(({ count, failures }) => count - failures),
   ]
-  return uses.before > 0 && successes.now >= 2 * Math.max(1, uses.before) ? uses : undefined
+  const usual = Math.max(1, uses.before)
+  // A flooded child fails often, so fewer successes than uses must be enough.
+  const isMultiplied = uses.now >= 2 * usual && successes.now >= GROWTH_MIN * usual
+  return uses.before > 0 && isMultiplied ? uses : undefined
 }
 
 export function accountOfSize(books: Books, operation: string | undefined): ChildAccount {

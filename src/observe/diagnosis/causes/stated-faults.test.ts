@@ -72,6 +72,14 @@ it.each<[string, Degradation, string, Partial<FaultContext>?]>([
     'failed: route:/a, output-surged:route:/a ←',
   ],
   [
+    'a slowdown that its retries do not account for',
+    degraded('route:/a', 'time', {
+      before,
+      now: { '': took(100, 900), [DB]: took(150, 540, { repeats: 50 }) },
+    }),
+    'delayed: route:/a, delayed-by-child: route:/a ←',
+  ],
+  [
     'a loop',
     degraded('message:q open', 'age', {
       before: { handle: took(100, 10), [DB]: took(100, 2) },

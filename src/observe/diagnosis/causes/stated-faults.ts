@@ -306,6 +306,9 @@ function outputOf(degradation: Degradation): Fault[] {
       sheet.own(work.operation).count,
     ),
   )
+  // A slowdown that has another reason would lead from the retries to an unrelated fault.
+  const isOfRetries =
+    symptom !== 'time' || (largest?.is === 'child' && largest.grewBy === 'retries')
   return [
     ...when(repeats, faults.repeated(work)),
     ...when(
@@ -317,7 +320,7 @@ function outputOf(degradation: Degradation): Fault[] {
       symptom === 'surged' ||
         rate.now > 2 * rate.before ||
         repeats ||
-        growthOf(retries) >= RETRIES_MIN,
+        (isOfRetries && growthOf(retries) >= RETRIES_MIN),
       faults.output('surged', work),
     ),
   ]
