@@ -41,6 +41,11 @@ it('names the one node, and says that the cause is unknown', () => {
   ])
 })
 
+it('speaks of one node if no finding has its name', () => {
+  const [group] = slowNodes([...'fgh'].map((name) => slower(name)))
+  expect(group?.summary).toMatch(/ on one node: f, g, h\.$/)
+})
+
 it('counts several nodes, and names the change that all the work followed', () => {
   const traits = { ...on('n1', 'n2'), afterChange: 'A deploy.', subjects: [subjects.node('n1')] }
   const [group] = slowNodes([...'fgh'].map((name) => slower(name, traits)))

@@ -31,7 +31,8 @@ export function slowNodes(findings: readonly Finding[]): Finding[] {
     if (first === undefined || names.length < SUBJECTS_MIN) return []
     const nodes = slowNodesIn(first.parts)
     const named = together.flatMap((one) => one.subjects).find(({ id }) => id === nodes[0])
-    const where = nodes.length === 1 && named ? named.text : `the same ${nodes.length} nodes`
+    const where =
+      nodes.length === 1 ? (named?.text ?? 'one node') : `the same ${nodes.length} nodes`
     const change = together.every((one) => one.afterChange) ? first.afterChange : undefined
     return {
       code: 'node_slower',
