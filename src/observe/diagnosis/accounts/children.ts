@@ -96,7 +96,7 @@ function toleratedIn(sheet: Sheet, line: Line, operation: string | undefined): n
 
 /**
  * Returns how often each unit uses a child, if the work has multiplied that by itself. Retries do
- * not count, because they never lead to more successes in one unit.
+ * not count. Those that are not recognised as such lead to no more successes in one unit.
  */
 export function multipliedUseOf(
   books: Books,
@@ -109,9 +109,10 @@ export function multipliedUseOf(
     each(({ count }) => count),
     each(({ count, failures }) => count - failures),
   ]
+  const firstAttempts = each(({ count, repeats = 0 }) => count - repeats)
   const usual = Math.max(1, uses.before)
   // A flooded child fails often, so fewer successes than uses must be enough.
-  const isMultiplied = uses.now >= 2 * usual && successes.now >= GROWTH_MIN * usual
+  const isMultiplied = firstAttempts.now >= 2 * usual && successes.now >= GROWTH_MIN * usual
   return uses.before > 0 && isMultiplied ? uses : undefined
 }
 

@@ -330,12 +330,13 @@ it('does not hold a finding again that has been listed', () => {
 })
 
 it.each([
-  ['serves nothing while its users retry', 1, { kind: 'dependency', name: 'db' }],
-  ['serves as much as before, and gets more', 0.67, undefined],
-])('knows whether to look at the holders of a pool that %s', (_, now, stuck) => {
+  ['serves nothing while its users retry', 1, 'db acquire', { kind: 'dependency', name: 'db' }],
+  ['serves as much as before, and gets more', 0.67, 'db acquire', undefined],
+  ['serves more queries than before', 0.9, 'db', undefined],
+])('knows whether to look at the holders of a pool that %s', (_, now, surged, stuck) => {
   const [timeouts] = findings(
     degraded('dependency:db acquire', 'failures', { error: 'timeout', levels: { now, usual: 0 } }),
-    degraded('dependency:db acquire', 'surged', { levels: { now: 30, usual: 10 } }),
+    degraded(`dependency:${surged}`, 'surged', { levels: { now: 30, usual: 10 } }),
   )
   expect(timeouts?.stuck).toEqual(stuck && { ...stuck, reason: WAIT_FOR_POOL })
 })

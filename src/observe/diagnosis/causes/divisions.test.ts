@@ -200,6 +200,17 @@ describe.each<[string, Case[]]>([
         ['waits → delayed: dependency:db 1'],
       ],
       [
+        'a call that it gives up, and whose time ends there',
+        degraded('call:f', 'failures', {
+          before: { '': took(100, 100), '>call:g': took(100, 20) },
+          now: {
+            '': took(100, 500, { failures: 40 }),
+            '>call:g': took(100, 400, { failures: 40, abandoned: 40 }),
+          },
+        }),
+        ['waits → delayed: call:g 0.8'],
+      ],
+      [
         'no sudden wait that it sits out',
         call('failures', { '': took(100, 300, { failures: 40 }), [DB]: took(100, 280) }),
         [],
@@ -220,11 +231,6 @@ describe.each<[string, Case[]]>([
           [DB]: took(150, 20, { failures: 10 }),
         }),
         ['children → failed: dependency:db 0.25', 'arrivals → traffic-surged: call:f 0.75 upward'],
-      ],
-      [
-        'no load, if less succeeds, so that the added calls are retries',
-        call('failures', { '': took(180, 400, { failures: 90 }), [DB]: took(180, 320) }),
-        [],
       ],
       [
         'older load that slows it',

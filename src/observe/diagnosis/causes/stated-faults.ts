@@ -22,7 +22,7 @@ import {
   workflowQueue,
 } from '../../../core/wire/index.ts'
 import { answerBehindFailures, answerBehindTime } from '../accounts/answers.ts'
-import { rateOf } from '../accounts/load.ts'
+import { rateOf, successesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import {
   accountOfTime,
@@ -287,10 +287,7 @@ function outputOf(degradation: Degradation): Fault[] {
   const { books, symptom } = degradation
   const work = endedWorkOf(degradation)
   if (books === undefined || !hasChildren(work.operation)) return []
-  const done = changeOf(books, (sheet) => {
-    const { count, failures } = sheet.own(work.operation)
-    return per(count - failures, sheet.seconds)
-  })
+  const done = successesOf(books, work.operation)
   const rate = rateOf(books, work.operation)
   const [largest] = symptom === 'time' ? (accountOfTime(books, work.operation)?.terms ?? []) : []
   const repeats =

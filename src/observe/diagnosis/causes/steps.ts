@@ -172,8 +172,7 @@ function ofOwnEdge(one: Degradation, books: Books, harm: 'time' | 'failures', sh
 
 /**
  * Work is overloaded if more of it arrives, and it has either become slow or begun to fail just as
- * the traffic rose. A bug that appears later in a busy hour does neither. A bug whose callers retry
- * brings more arrivals too, but fewer successes.
+ * the traffic rose. A bug that appears later in a busy hour does neither.
  */
 function ofOverload(one: Degradation, books: Books): WorkStep[] {
   const { series } = one
@@ -183,7 +182,6 @@ function ofOverload(one: Degradation, books: Books): WorkStep[] {
   const ms = changeOf(books, (sheet) => per(sheet.own(operation).ms, sheet.own(operation).count))
   const sudden = rateOf({ before: books.lately ?? books.before, now: books.now }, operation)
   if (!hasGrown(rateOf(books, operation)) || !(hasGrown(ms) || hasGrown(sudden))) return []
-  if (!hasTimedOut(one) && growthOf(successesOf(books, operation)) < 0) return []
   const { terms } = accountOfFailures(books, operation, hasTimedOut(one))
   const own = terms.reduce((left, { share }) => left - share, 1)
   return [part('arrivals', faults.traffic('surged', series), own)]
@@ -335,17 +333,20 @@ function ofTimeouts(one: Degradation, books: Books): WorkStep[] {
 
 /**
  * Work that begins to fail just as it begins to wait for a child has probably given up on it, if
- * that child is slow often enough and outlasts it. Work that waits for the child's answer, and
- * fails all the same, has a second fault.
+ * that child is slow often enough, and outlasts it or counts as abandoned. Work that waits for the
+ * child's answer, and fails all the same, has a second fault.
  */
 function ofSuddenWait(one: Degradation, { before, lately = before, now }: Books): WorkStep[] {
   const { series } = one
   const running = accountOfRunning({ before: lately, now }, series.operation)
-  const { count } = now.own(series.operation)
+  const { count, failures } = now.own(series.operation)
   // No work gives up after a few more milliseconds.
   const isLong = 1000 * now.seconds * growthOf(running.amount) >= NOTICEABLE_MS * count
   const isSudden = isLong && running.amount.now >= 2 * running.amount.before
-  const terms = running.terms.filter(({ amount }) => isSudden && amount.now > running.own.now)
+  const isAbandoned = (line: Line) => (now.sumsOf(line).abandoned ?? 0) > CAUSE_SHARE_MIN * failures
+  const terms = (isSudden ? running.terms : []).filter(
+    ({ amount, line }) => amount.now > running.own.now || isAbandoned(line),
+  )
   const parts = ofChildren('waits', { ...running, terms }, { before: lately, now })
   return parts.map((each) => ({ ...each, cases: casesOf(one) }))
 }

@@ -44,7 +44,8 @@ export function stuckWorkOf(degradation: Degradation, surge?: Degradation): Stuc
  * again. The account cannot show that, because it has the pools of all services for this server.
  */
 function isClogged({ levels, series, symptom }: Degradation, surge: Degradation): boolean {
-  if (series.operation !== 'acquire' || symptom !== 'failures') return false
+  const areOfPool = series.operation === 'acquire' && surge.series.operation === 'acquire'
+  if (!areOfPool || symptom !== 'failures') return false
   return GROWTH_MIN * (1 - levels.now) * surge.levels.now < (surge.levels.usual ?? 0)
 }
 
