@@ -71,10 +71,11 @@ async function exportAll(node: Node, env: World['env']): Promise<RunExport[]> {
 async function idsOf(node: Node, env: World['env']): Promise<string[]> {
   for (let tries = 1; ; tries++) {
     try {
-      const { jobs } = await node.jobs.list(`workflow.${WORKFLOW}`, { limit: 500 })
+      const { incomplete, jobs } = await node.jobs.list(`workflow.${WORKFLOW}`, { limit: 500 })
+      ok(incomplete === undefined, incomplete)
       return jobs.map(({ job_id }) => job_id)
     } catch (error) {
-      // The queue's node may have restarted just before the case ended.
+      // When the case ends, the queue may be in a merge, or its node may just have restarted.
       if (tries === 60) throw error
       await pause(env, 1_000)
     }
