@@ -2,6 +2,7 @@
  * Tests operator actions on queues with real nodes. Each request goes to a node other than the one
  * that has the queue.
  */
+import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,6 +16,8 @@ import { mpreg } from '../../support/run-mpreg.ts'
 const TOKEN = 'operators-only'
 const OPERATOR = { Authorization: `Bearer ${TOKEN}` }
 const WAIT = { timeout: 60_000, interval: 50 }
+/** A node with PostgreSQL shares its audit files with all nodes of its name and cluster. */
+const CLUSTER = `actions-${randomBytes(4).toString('hex')}`
 const running: { stop(): Promise<unknown> }[] = []
 
 afterEach(async () => {
@@ -23,7 +26,7 @@ afterEach(async () => {
 
 async function start(name: string, settings: SettingsInput): Promise<MonitoredNode> {
   const given = { name, mgmtEnabled: true, monitoringToken: TOKEN, enableDefaultQueue: true }
-  const one = await startMonitored({ ...given, ...settings })
+  const one = await startMonitored({ ...given, clusterId: CLUSTER, ...settings })
   running.push(one)
   return one
 }
