@@ -209,6 +209,8 @@ export interface JobPage {
    * may still match, and `cursor` continues the search.
    */
   readonly is_partial: boolean
+  /** Says why jobs may be missing from the list, such as a merge. It is absent if none can be. */
+  readonly incomplete?: string
 }
 
 /** One delivery of a job to a consumer. */

@@ -20,7 +20,7 @@ export async function listQueue(
   access: QueueAccess,
   queue: Queue,
   query: JobQuery,
-): Promise<JobPage & { readonly incomplete?: string }> {
+): Promise<JobPage> {
   const incomplete = await access.whyIncomplete(queue)
   if (incomplete !== undefined && query.tags !== undefined)
     throw new QueueUnreachableError(queue.name, access.here().node_id, incomplete)
