@@ -85,7 +85,7 @@ export {
 export { addressStateIn, addressStateOf } from './doctor/facts/address-state.ts'
 export type { ClockOffset } from './doctor/facts/clock-offsets.ts'
 export { type FactsOf, factsOf } from './doctor/facts/facts-shape.ts'
-export { FailingFunctions, isFailing } from './doctor/facts/failing-functions.ts'
+export { CERTAIN_FAILURES, FailingFunctions, isFailing } from './doctor/facts/failing-functions.ts'
 export {
   type AddressState,
   type AlertFacts,

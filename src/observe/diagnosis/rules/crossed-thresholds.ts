@@ -108,7 +108,10 @@ function effectsOf({ alert, by }: Crossed): Fault[] {
   if (contributor?.queues !== undefined)
     return contributor.queues
       .filter(({ share }) => share >= 0.5)
-      .map(({ queue }) => faults.deadLettersIn(by.cluster_id, queue))
+      .flatMap(({ queue }) => [
+        faults.deadLettersIn(by.cluster_id, queue),
+        faults.failing({ kind: 'message', name: queue, operation: 'handle' }),
+      ])
   if (contributor?.function === undefined) return []
   const needed = contributor.nodes ?? []
   const calls = { kind: 'call', name: contributor.function } as const

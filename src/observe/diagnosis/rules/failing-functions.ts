@@ -15,6 +15,7 @@ import type {
 import {
   ASKED_TIMES,
   asSentence,
+  CERTAIN_FAILURES,
   casesPerSecond,
   commands,
   DELAYED_CASES,
@@ -30,6 +31,7 @@ import {
   subjects,
   timesRefused,
   UNKNOWN_ERROR,
+  WORK_INTERVAL_SECONDS,
 } from '../../../core/telemetry/index.ts'
 import type { ProblemWork } from '../../../core/wire/index.ts'
 
@@ -67,7 +69,7 @@ export const failingFunctions = rule({
       failing.because === undefined && endingOf(failing.error) === 'error'
         ? (['error', 'slow', 'timeout', 'unavailable'] as const)
         : undefined,
-    perSecond: failuresPerSecond(failing),
+    perSecond: explainedPerSecond(failing),
   }),
   causes: ({ failing: { because, error, name } }) => [
     faults.callsFailing(name),
@@ -88,6 +90,13 @@ export const failingFunctions = rule({
 
 function failuresPerSecond({ failed, last_at, since }: FailureFacts): number {
   return casesPerSecond(failed, last_at - since)
+}
+
+/** The report of a callee's node may be older than that of its caller, and so cover less time. */
+function explainedPerSecond(failing: FailureFacts): number {
+  const { failed, last_at, since } = failing
+  if (failed < CERTAIN_FAILURES) return failuresPerSecond(failing)
+  return failed / Math.max(WORK_INTERVAL_SECONDS, last_at - since)
 }
 
 function harmOf({ calls, failed, last_at, since }: FailureFacts): Harm {

@@ -107,6 +107,22 @@ describe('a function that throws', () => {
     expect(changes).toBeLessThan(15)
   })
 
+  it.each([
+    [30, false],
+    [5, true],
+  ])('after %i good calls, is well once only a third fails: %s', async (good, expected) => {
+    const { call, isWell } = setUp()
+    await call(good, true)
+    await call(3, false)
+    expect(isWell()).toBe(false)
+    for (let round = 0; round < 10; round++) {
+      await call(2, true)
+      await call(1, false)
+      isWell()
+    }
+    expect(isWell()).toBe(expected)
+  })
+
   it('is not hidden by the successes of another caller just before', async () => {
     const { call, env, isWell, watch } = setUp()
     await call(4, true, 'batch')

@@ -29,13 +29,19 @@ interface Slot {
 const STILL_FAILING_SHARE = 0.35
 /** If this fraction of earlier calls failed too, a few consecutive failures are not significant. */
 const UNLUCKY_SHARE = 0.1
-const CERTAIN_FAILURES = 15
+export const CERTAIN_FAILURES = 15
+/**
+ * The failures of a function that used to work are new, however few they are. Its report must last
+ * until the detectors have found them.
+ */
+const NEWLY_FAILING_SHARE = 0.1
+const USED_TO_WORK_CALLS = 20
 
 export class FailingFunctions {
   readonly #clock: Pick<Clock, 'monotonic' | 'wall'>
   readonly #calls: RecentRows
-  /** The functions that were last reported as failing, with enough failures to be certain. */
-  #lasting = new Set<string>()
+  /** The failure ratio down to which each function that was last reported stays so. */
+  #lasting = new Map<string, number>()
 
   constructor(clock: Pick<Clock, 'monotonic' | 'wall'>, calls: RecentRows) {
     this.#clock = clock
@@ -47,14 +53,17 @@ export class FailingFunctions {
     const failed = this.#calls.lastFailures()
     const intervals = failed.length === 0 ? [] : this.#calls.intervals()
     const now = this.#clock.wall()
-    const lasting = new Set<string>()
+    const lasting = new Map<string, number>()
     const facts = failed.flatMap((row): FailureFacts[] => {
       const slots = slotsOf(row.name, intervals)
-      const shares = [FAILING_SHARE, ...(this.#lasting.has(row.name) ? [STILL_FAILING_SHARE] : [])]
+      const known = this.#lasting.get(row.name)
+      const shares = [FAILING_SHARE, ...(known === undefined ? [] : [known])]
       const found = shares.flatMap((share) => this.#factsAbout(row, slots, share, intervals))
       const reported = found.find((one) => isFailing(one, now))
-      if (reported !== undefined && reported.failed >= CERTAIN_FAILURES) lasting.add(row.name)
-      return reported === undefined ? found.slice(0, 1) : [reported]
+      if (reported === undefined) return found.slice(0, 1)
+      const share = known ?? lastingShareOf(reported, intervals)
+      if (share !== undefined) lasting.set(row.name, share)
+      return [reported]
     })
     this.#lasting = lasting
     return facts
@@ -94,6 +103,17 @@ export class FailingFunctions {
       },
     ]
   }
+}
+
+function lastingShareOf(
+  { calls, failed, name }: FailureFacts,
+  intervals: readonly RecentInterval[],
+): number | undefined {
+  const rows = ranHere(intervals.flatMap((one) => one.rows.filter((row) => row.name === name)))
+  const allCalls = rows.reduce((sum, { cell }) => sum + cell.count, 0)
+  const allFailed = totalOf(slotsOf(name, intervals).flatMap(({ counts }) => counts)).failed
+  if (allFailed === failed && allCalls - calls >= USED_TO_WORK_CALLS) return NEWLY_FAILING_SHARE
+  return failed >= CERTAIN_FAILURES ? STILL_FAILING_SHARE : undefined
 }
 
 /**
