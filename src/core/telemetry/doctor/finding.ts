@@ -98,6 +98,8 @@ export interface Finding {
    * another fault.
    */
   readonly minor?: boolean
+  /** Set if it is minor only until its cause can be known. */
+  readonly isHeld?: boolean
   /** Marks work that has stopped because it is all done. The stops that follow are no problem. */
   readonly isCompletion?: boolean
   /** A sentence that is added to the summary if no other fault explains this one. */

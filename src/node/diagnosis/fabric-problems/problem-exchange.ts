@@ -197,6 +197,7 @@ export const checkSuspicion = record<Suspicion>({
   nodes: optional(listOf(text)),
   many: optional(text),
   minor: optional(flag),
+  isHeld: optional(flag),
   isCompletion: optional(flag),
   unexplained: optional(text),
   detail: optional(text),

@@ -12,8 +12,8 @@ import { findingId } from './problem-id.ts'
 interface Explanation {
   /** When the cause was last at work, in Unix seconds. */
   readonly at: number
-  /** The finding id of the cause, if that only acts for moments, as a stall does. */
-  readonly intermittent?: string
+  /** Set if the cause only acts for moments, as a stall does. It has fitted until `fittedAt`. */
+  readonly intermittent?: { readonly id: string; readonly fittedAt: number }
 }
 
 /**
@@ -21,6 +21,8 @@ interface Explanation {
  * flight, and checks run only every few seconds.
  */
 const AFTERMATH_SECONDS = 10
+/** The judge of a better cause may report the same interval this much later. */
+const JUDGES_APART_SECONDS = 3
 /** No metric looks back further than this. */
 const KEPT_SECONDS = 300
 
@@ -53,7 +55,7 @@ export class Aftermath {
 
   /** @param finding A finding that no other explains at present. */
   includes(finding: Finding, now: number): boolean {
-    const { at = Number.NEGATIVE_INFINITY, intermittent = '' } =
+    const { at = Number.NEGATIVE_INFINITY, intermittent } =
       this.#explanations.get(findingId(finding)) ?? {}
     // A state such as a full pool needs a moment to recover, and a reading lasts for its interval.
     const readSeconds = finding.code === 'limit_near' ? WORK_INTERVAL_SECONDS : 0
@@ -63,7 +65,11 @@ export class Aftermath {
     const endedAt = Math.max(at, this.#unreachableAt.get(finding.node) ?? 0)
     if (!isDegradation(finding)) return lastAt <= endedAt + AFTERMATH_SECONDS
     // The supposed cause is still known, but newer measurements no longer fit it.
-    const isRefuted = this.#intermittent.has(intermittent) && now - lastAt <= WORK_INTERVAL_SECONDS
+    const isRefuted =
+      intermittent !== undefined &&
+      this.#intermittent.has(intermittent.id) &&
+      now - intermittent.fittedAt > JUDGES_APART_SECONDS &&
+      now - lastAt <= WORK_INTERVAL_SECONDS
     // A degradation is dated by the end of the interval in which it was measured.
     return !isRefuted && lastAt <= endedAt + AFTERMATH_SECONDS + WORK_INTERVAL_SECONDS
   }
@@ -74,5 +80,5 @@ function explanation(cause: Finding, effect: Finding, now: number): Explanation 
   const { acted = [] } = cause
   if (acted.length === 0 || !isDegradation(effect)) return { at: now }
   const at = Math.min(now, Math.max(...acted.map(({ until }) => until)))
-  return { at, intermittent: findingId(cause) }
+  return { at, intermittent: { id: findingId(cause), fittedAt: now } }
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import type { Finding } from '../../../core/telemetry/index.ts'
-import { faults } from '../../../core/telemetry/index.ts'
+import { ALERT_LASTING_SECONDS, faults } from '../../../core/telemetry/index.ts'
 import type { Problem, Silence } from '../../../core/wire/index.ts'
 import { ProblemBook } from './problem-book.ts'
 
@@ -32,6 +32,34 @@ const gone = (node: string, more: Partial<Finding> = {}) =>
 const stuck = finding('queue_unattended', 'orders', {
   node: 'a',
   effects: [faults.nodeUnavailable('b')],
+})
+
+it.each([
+  [true, ['work_failing']],
+  [false, []],
+])('keeps a minor cause after its consequence only if it is held: %s', (isHeld, codes) => {
+  const { book } = setUp()
+  const cause = finding('work_failing', 'b', { minor: true, isHeld, causes: stuck.effects })
+  book.update([cause])
+  expect(book.present()).toEqual([])
+  book.update([cause, { ...stuck, code: 'alert_active' }])
+  book.update([cause])
+  expect(book.present().map(({ code }) => code)).toEqual(codes)
+})
+
+it.each([
+  [[], 0],
+  [[gone('c')], 15],
+])('lists an alert beside %j only after it has had %i s to join that', async (others, seconds) => {
+  const { book, env } = setUp()
+  const alert = finding('alert_active', 'a', { since: env.clock.wall() - ALERT_LASTING_SECONDS })
+  const waited: number[] = []
+  for (let second = 0; second < 20; second++) {
+    book.update([alert, ...others])
+    if (book.present().length === others.length) waited.push(second)
+    await env.advance(1_000)
+  }
+  expect(waited).toHaveLength(seconds)
 })
 
 function setUp() {

@@ -14,6 +14,7 @@ import { type Cancel, copiedText, type Env, identityOf } from '../../../core/bas
 import type { ErasedErrors } from '../../../core/telemetry/index.ts'
 import {
   type AcknowledgementTerms,
+  ALERT_LASTING_SECONDS,
   commands,
   type Finding,
   isSaid,
@@ -88,6 +89,8 @@ const TEXT_MAX = 2_000
 /** Two nodes are assumed to notice the same fault within this time of each other. */
 const NOTICED_SECONDS = 600
 const FIRST_LOOK_SECONDS = 10
+/** An alert may come an interval before the finding that links it to a fault which is listed. */
+const FIGURE_ALONE_SECONDS = ALERT_LASTING_SECONDS + 15
 /**
  * Minimum interval between reports when only the wording has changed. The texts contain elapsed
  * times, so they change constantly.
@@ -409,10 +412,25 @@ export class ProblemBook {
 
   #rootCauses(findings: readonly Finding[], given: readonly ListedRoot[]): ListedRoot[] {
     const now = this.#clock.wall()
-    const roots = rootCauses(findings)
+    // A held finding that was listed for a consequence does not end with that consequence.
+    const roots = rootCauses(
+      findings.map((one) =>
+        one.isHeld && this.#present.has(findingId(one)) ? { ...one, minor: false } : one,
+      ),
+    )
     this.#aftermath.update(findings, [...given, ...roots], now)
+    const hasFault = [...given, ...roots].some(
+      ({ finding }) => !isFigure(finding) && finding.severity !== 'info',
+    )
+    const mayJoinFault = ({ finding }: RootCause): boolean =>
+      hasFault &&
+      isFigure(finding) &&
+      now - (finding.since ?? 0) < FIGURE_ALONE_SECONDS &&
+      !this.#present.has(findingId(finding))
     const found = crowded(roots).filter(
-      (one) => this.#isEstablished(one) || !this.#aftermath.includes(one.finding, now),
+      (one) =>
+        this.#isEstablished(one) ||
+        !(this.#aftermath.includes(one.finding, now) || mayJoinFault(one)),
     )
     return [...given, ...found.map((one) => ({ ...one, impact: impactOf(one) }))].slice(
       0,
