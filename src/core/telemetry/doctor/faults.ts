@@ -183,6 +183,8 @@ export const faults = {
   delayed: ofWork('delayed'),
   /** Most of its added time is in one child, which is no wait for a pool or a lock. */
   delayedByChild: ofWork('delayed-by-child'),
+  /** It takes longer outside its children, beside a delay in them. */
+  delayedByItself: ofWork('delayed-by-itself'),
   failing: ofWork('failed'),
   /**
    * The route answers with statuses from 400 to 499, of which its callers take some for failures.
@@ -195,6 +197,8 @@ export const faults = {
   larger: ofWork('grown'),
   /** It starts more children than it used to. A run shares that with its deliveries. */
   repeated: ofWork('repeated'),
+  /** The subject is a node, on which more and more requests go on after their clients have left. */
+  orphansAt: about('orphans'),
   /** Something that the work calls fails. Failures without this fault are in the background. */
   childFailing: (work: MeasuredWork) => about('nested-failing')(labelOf(work)),
   /** Something that the work calls takes longer, waits longer or does not end. */

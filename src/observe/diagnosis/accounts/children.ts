@@ -1,7 +1,6 @@
 /** Accounts for failures, sizes and unfinished work by the children of that work. */
 import { OPEN_WORK, WAIT_FOR_HANDLER, WAIT_FOR_STEP } from '../../../core/wire/index.ts'
 import { endedLineOf, type Line, lineKey, type Sums } from './entries.ts'
-import { GROWTH_MIN } from './load.ts'
 import { type Books, linesIn, per, type Sheet, unitsOf } from './sheet.ts'
 import { type Change, changeOf, growthOf, hasChildren } from './time.ts'
 
@@ -34,6 +33,8 @@ export function isRunning(reason: string | undefined): boolean {
 
 /** Fewer units that succeed do not show which failures of a child they can bear. */
 const GOOD_UNITS_MIN = 5
+/** A smaller factor in the uses of a child may be chance. */
+const MORE_USES = 1.3
 
 /**
  * The amount is the share of the units that fail. A child counts for the failures that it has in
@@ -110,10 +111,17 @@ export function multipliedUseOf(
     each(({ count, failures }) => count - failures),
   ]
   const firstAttempts = each(({ count, repeats = 0 }) => count - repeats)
-  const usual = Math.max(1, uses.before)
+  const usual = uses.before
+  if (usual === 0 || uses.now < 2) return undefined
   // A flooded child fails often, so fewer successes than uses must be enough.
-  const isMultiplied = firstAttempts.now >= 2 * usual && successes.now >= GROWTH_MIN * usual
-  return uses.before > 0 && isMultiplied ? uses : undefined
+  const hasMoreSuccesses = successes.now >= MORE_USES * usual
+  // Retries of a whole batch repeat its successes too, but seldom in more than three attempts.
+  if (uses.now <= 3 * usual)
+    return hasMoreSuccesses && firstAttempts.now >= 2 * usual ? uses : undefined
+  const { failures, repeats = 0 } = books.now.sumsOf(line)
+  const areRetriesKnown = repeats >= failures / 2
+  const hasMoreAttempts = areRetriesKnown && firstAttempts.now >= MORE_USES * Math.max(1, usual)
+  return hasMoreSuccesses || hasMoreAttempts ? uses : undefined
 }
 
 export function accountOfSize(books: Books, operation: string | undefined): ChildAccount {

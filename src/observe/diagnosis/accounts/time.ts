@@ -58,7 +58,7 @@ type Each = (amount: (sheet: Sheet) => number) => Change
 /** Children count as running one after another if they overlap by less than this factor. */
 const OVERLAP_MIN = 1.15
 /** Fewer additional failures of a child in each unit are not taken for retries. */
-const RETRIES_MIN = 0.05
+export const RETRIES_MIN = 0.05
 
 /** Returns undefined unless work has ended in both periods. */
 export function accountOfTime(

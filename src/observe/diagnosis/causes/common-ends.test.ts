@@ -19,6 +19,7 @@ const waiting = (subject: string, end: string, work: string, links = 1): Traits 
 })
 const SERVER: Traits = { work: { kind: 'dependency', name: 'db' } }
 const ROUTE: Traits = { work: { kind: 'route', name: 'GET /', service: 'shop' } }
+const BLOCKED: Traits = { work: { kind: 'resource', name: 'event_loop' }, profile: 'p' }
 const CALL: Traits = { work: { kind: 'call', name: 'quote' } }
 
 /** Returns the place of the finding that stands for both, in both orders of the reports. */
@@ -42,6 +43,9 @@ it.each<[Traits, Traits, string | undefined]>([
   [at('work', 'f'), { ...at('work', 'f'), code: 'zero_rule', since: 150 }, '1'],
   [at('work', 'f'), { ...at('work', 'f'), minor: true }, undefined],
   [at('work', 'f'), { ...at('work', 'f'), profile: 'p' }, undefined],
+  [{ ...BLOCKED, code: 'event_loop_delayed' }, { ...BLOCKED, code: 'event_loop_stalled' }, '1'],
+  [{ ...BLOCKED, node: 'b', nodes: ['b'] }, BLOCKED, undefined],
+  [{ ...BLOCKED, nodes: ['a', 'b'] }, BLOCKED, undefined],
   [SERVER, SERVER, '0'],
   [SERVER, { ...SERVER, code: 'work_failing' }, undefined],
   [ROUTE, ROUTE, '0'],

@@ -47,7 +47,18 @@ function leaderFirst(a: Finding, b: Finding): number {
   )
 }
 
-function endOf({ code, origin, profile, waits, work }: Finding): string | undefined {
+function endOf({
+  code,
+  node,
+  nodes = [],
+  origin,
+  profile,
+  waits,
+  work,
+}: Finding): string | undefined {
+  // A rule sees the long blocks of an event loop, and a detector sees the many short ones.
+  if (work?.kind === 'resource' && work.name === 'event_loop' && nodes.length <= 1)
+    return `event loop of ${node}`
   if (profile !== undefined) return undefined
   if (origin !== undefined && origin.is !== 'work' && origin.is !== 'undecided')
     return `${origin.is} ${origin.step.service ?? callerLabel(origin.step)}`

@@ -23,7 +23,14 @@ import {
   type Symptom,
   soleServiceOf,
 } from '../detectors/degradation.ts'
-import { type Harm, harmOf, isCompletion, isUnconfirmed, mayLevelOff } from '../detectors/harm.ts'
+import {
+  type Harm,
+  harmOf,
+  isBesideTime,
+  isCompletion,
+  isUnconfirmed,
+  mayLevelOff,
+} from '../detectors/harm.ts'
 import { adviceFor, evidenceWork, profileFor } from '../detectors/next-steps.ts'
 import { withOddOneOut } from '../detectors/odd-one-out.ts'
 import { similarTopic } from '../detectors/similar-topic.ts'
@@ -41,6 +48,7 @@ import {
 } from '../detectors/wording.ts'
 import { causesAmong } from './finding-walk.ts'
 import { isHeld, type Leads } from './held-findings.ts'
+import { ownFailuresBeside } from './own-failures.ts'
 import { statedFaults } from './stated-faults.ts'
 import { deployText, type StatedOrigin, statedOrigin, withCallee } from './stated-origin.ts'
 import { stepsOf } from './steps.ts'
@@ -83,6 +91,8 @@ interface Related {
   readonly similar: string | undefined
   readonly harm: Harm
   readonly hasLosses: boolean
+  /** Whether the work's own time has a finding beside that of its whole time. */
+  readonly isDivided: boolean
   /** A loss that slowness has led to, or work that has piled up behind slow or failing work. */
   readonly loss: Degradation | undefined
   /** The surge that comes with a symptom of overload, or the symptom that comes with a surge. */
@@ -91,9 +101,10 @@ interface Related {
 
 /** Returns the findings, each with the degradation that it reports. */
 export function findingsAbout(
-  degradations: readonly Degradation[],
+  found: readonly Degradation[],
   names: FabricNames,
 ): Map<Finding, Degradation> {
+  const degradations = [...found, ...found.flatMap((one) => ownFailuresBeside(one) ?? [])]
   const drafts = new Map<Degradation, Draft>()
   const bySubject = Map.groupBy(degradations, ({ series }) => callerLabel(series))
   let patterns: readonly string[] | undefined
@@ -113,7 +124,8 @@ export function findingsAbout(
     const loss = resultAmong(listed, degradation)
     const coinciding = coincidingWith(degradation, listed)
     const hasLosses = alike.some((one) => effectOf(one) === 'losing')
-    const related = { similar, harm, hasLosses, loss, coinciding }
+    const isDivided = isBesideTime(degradation, listed)
+    const related = { similar, harm, hasLosses, isDivided, loss, coinciding }
     drafts.set(degradation, { related, finding: findingAbout(degradation, names, related) })
   }
   return withProvenResults(drafts, names)
@@ -175,9 +187,10 @@ function coincidingWith(
 }
 
 function findingAbout(found: Degradation, names: FabricNames, related: Related): Finding {
-  const degradation = { ...found, namesService: names.hasServices }
-  const { coinciding, harm, similar } = related
-  const { change, scope, seenAt, series, since, symptom } = degradation
+  const { coinciding, harm, isDivided, similar } = related
+  const surge = [found, coinciding].find((one) => one?.symptom === 'surged')
+  const degradation = { ...found, namesService: names.hasServices, surge: surge?.levels }
+  const { change, scope, seenAt, series, since } = degradation
   const { clusterId, databaseServers = [], nodeId } = names
   const { code } = adviceFor(degradation)
   const work = evidenceWork(degradation)
@@ -192,25 +205,17 @@ function findingAbout(found: Degradation, names: FabricNames, related: Related):
   const steps = stepsOf(degradation, places)
   const stated = statedOrigin(degradation, steps)
   const account = wordsFor(degradation, related, stated, names)
-  const leads = { steps, stated, busyNodes: names.busyNodes }
-  const isMinor = harm === 'minor' || isUnconfirmed(degradation) || mustWait(found, leads, names)
+  const leads = { steps, stated, busyNodes: names.busyNodes, hasServices: names.hasServices }
   const deploy = deployText(stated, degradation, names.changes)
   const unexplained = [UNKNOWN_CAUSE, account.ruledOut].filter(Boolean).join(' ')
-  const surge = [degradation, coinciding].find((one) => one?.symptom === 'surged')
   return {
     code,
     ...severityAndHarmOf(degradation, related),
     node,
     nodes: series.kind === 'resource' ? nodes : [blamed ?? []].flat(),
     subject: series.name,
-    place: [
-      series.kind === 'storage' ? nodeId : clusterId,
-      series.kind,
-      ...(series.service === undefined ? [] : [series.service]),
-      ...(series.operation === undefined ? [] : [series.operation]),
-      ...(code === 'work_lost' ? [symptom] : []),
-    ].join(' '),
-    ...(isMinor && { minor: true }),
+    place: placeOf(degradation, names, related),
+    ...minorFlagsOf(found, harm, leads, names),
     since,
     seenAt,
     ...(isCompletion(degradation) && { isCompletion: true }),
@@ -243,9 +248,37 @@ function findingAbout(found: Degradation, names: FabricNames, related: Related):
       nodes,
       isOwnDatabase: series.kind === 'dependency' && databaseServers.includes(series.name),
       similarTopic: similar,
+      isDivided,
       hasSurged: coinciding?.symptom === 'surged',
     }),
   }
+}
+
+/** Tells the findings with one code and one subject apart. */
+function placeOf(degradation: Degradation, names: FabricNames, { isDivided }: Related): string {
+  const { isOwnPart, series, symptom } = degradation
+  const hasSibling =
+    adviceFor(degradation).code === 'work_lost' || (isDivided && symptom === 'time')
+  return [
+    series.kind === 'storage' ? names.nodeId : names.clusterId,
+    series.kind,
+    series.service ?? [],
+    series.operation ?? [],
+    hasSibling ? symptom : [],
+    isOwnPart ? 'own' : [],
+  ]
+    .flat()
+    .join(' ')
+}
+
+function minorFlagsOf(
+  found: Degradation,
+  harm: Harm,
+  leads: Leads,
+  names: FabricNames,
+): Pick<Finding, 'isHeld' | 'minor'> {
+  if (harm === 'minor' || isUnconfirmed(found)) return { minor: true }
+  return mustWait(found, leads, names) ? { minor: true, isHeld: true } : {}
 }
 
 /** A finding that has been listed is not held again, although its fault now raises a doubt. */

@@ -61,6 +61,46 @@ describe.each<[string, Case[]]>([
         call('time', { '': took(100, 2_100), [DB]: took(100, 120) }),
         ['children → delayed: dependency:db 0.05', 'arrivals → traffic-surged: call:f 0.95 upward'],
       ],
+      ...(
+        [
+          ['a rise that leaves one server idle most of the time', 390, 400, false],
+          ['a rise that may fill one server', 390, 400, true, 13],
+          ['a flood, which may exhaust anything', 400, 400, true, 0.1],
+          ['a rise with a delay that users do not notice', 390, 90, true],
+        ] as const
+      ).map(
+        ([title, count, ms, explains, usualMs = 10]): Case => [
+          title,
+          degraded('dependency:db', 'time', {
+            before: { '': took(100, usualMs) },
+            now: { '': took(count, ms) },
+          }),
+          explains ? ['arrivals → traffic-surged: dependency:db 1 upward'] : [],
+        ],
+      ),
+      [
+        'a rise that harms only a caller with few of the requests',
+        degraded('dependency:db', 'time', {
+          before: { '': took(300, 10) },
+          now: { '': took(900, 50) },
+          scope: { label: 'caller', value: 'call:f' },
+        }),
+        [],
+      ],
+      ...[0.8, 1].map(
+        (overallShare): Case => [
+          `failures of a child, only if few of the slow ${overallShare} succeed`,
+          call(
+            'time',
+            { '': took(100, 500, { failures: 70 }), [DB]: took(100, 20, { failures: 70 }) },
+            { overallShare },
+          ),
+          [
+            'arrivals → traffic-surged: call:f 1 upward',
+            ...(overallShare < 1 ? ['failures → failed: call:f 0.87'] : []),
+          ],
+        ],
+      ),
       [
         'more children',
         call('time', { '': took(100, 500), [DB]: took(2_100, 20) }),
@@ -583,6 +623,21 @@ it.each<Case>([
     ],
   ],
   ['a surge', degraded('message:q send', 'surged', ON_N), []],
+  [
+    'a surge that has no caller',
+    degraded('call:f', 'surged', {
+      contributions: [
+        { labels: { entry: 'n' }, weight: 0.7 },
+        { labels: { entry: 'n', caller: 'call:g' }, weight: 0.3 },
+      ],
+    }),
+    ['orphans → orphans:id 0.7'],
+  ],
+  [
+    'a surge at a server',
+    degraded('dependency:db', 'surged', among('node', { n: 1 })),
+    ['orphans → orphans:id 1'],
+  ],
   ['larger messages', degraded('message:q send', 'bytes', ON_N), []],
 ])('suspects only the faults of a node that can lead to %s', (_, degradation, steps) => {
   expect(byNodes(degradation, effectOf(degradation), PLACES).map(stepText)).toEqual(steps)

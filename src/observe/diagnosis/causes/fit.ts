@@ -112,7 +112,7 @@ function isLargeEnough(cause: Finding, effect: Finding, part?: FindingPart): boo
 }
 
 /** Whether a cause has begun at a time that fits the onset of a degradation or an alert. */
-function isTimely(cause: Finding, effect: Finding, { isJoint }: FindingPart): boolean {
+function isTimely(cause: Finding, effect: Finding, { isJoint, of }: FindingPart): boolean {
   const { acted, explainsCases, explainsMs, since } = cause
   // An alert lasts for minutes after its fault, so a later fault may find it still active.
   if (isFigure(effect)) return (since ?? 0) - (effect.since ?? since ?? 0) <= LEAD_SECONDS_MAX
@@ -121,7 +121,9 @@ function isTimely(cause: Finding, effect: Finding, { isJoint }: FindingPart): bo
   // Without a size, the fault of a node is tied to the work by nothing but the place and the time.
   const isUnmeasured = isJoint === true && explainsMs === undefined
   const leadSeconds = effect.since - Math.min(since, explainsCases?.since ?? since)
-  return leadSeconds >= -ONSET_ERROR_SECONDS && (!isUnmeasured || leadSeconds <= LEAD_SECONDS_MAX)
+  // An overload fails soon after its surge, but no retry comes before its failure.
+  const errorSeconds = of === 'retries' && effect.code === 'work_surged' ? 0 : ONSET_ERROR_SECONDS
+  return leadSeconds >= -errorSeconds && (!isUnmeasured || leadSeconds <= LEAD_SECONDS_MAX)
 }
 
 /** Returns whether the timing of a finding allows it to have caused `effect`. */

@@ -4,6 +4,8 @@ import { faults } from '../../../core/telemetry/index.ts'
 import { isHeld, type Leads } from './held-findings.ts'
 
 const DEEPER = { stated: { expectsFinding: true } }
+const LOOP = { kind: 'resource', name: 'event_loop', operation: undefined } as const
+const SERVICES = { hasServices: true }
 const AT_STORE = {
   stated: {
     expectsFinding: true,
@@ -19,7 +21,7 @@ const early = (count: number, failures = 0, bytes = count): Traits => ({
   now: { '': took(count, 1, { failures, bytes }) },
 })
 
-it.each<['time' | 'failures', Traits, Partial<Leads>, boolean]>([
+it.each<['time' | 'failures' | 'stopped', Traits, Partial<Leads>, boolean]>([
   ['time', {}, {}, false],
   ['time', { seenAt: [1_049] }, DEEPER, true],
   ['time', { seenAt: [1_050] }, DEEPER, false],
@@ -27,6 +29,11 @@ it.each<['time' | 'failures', Traits, Partial<Leads>, boolean]>([
   ['time', { wasEarly: true, knownSeconds: 20 }, DEEPER, false],
   ['time', { isNested: true }, repeating(0.49), true],
   ['time', { isNested: true }, repeating(0.5), false],
+  ['stopped', { knownSeconds: 10, ...among('caller', { 'call:g': 0.5 }) }, SERVICES, true],
+  ['stopped', { knownSeconds: 20, ...among('caller', { 'call:g': 0.5 }) }, SERVICES, false],
+  ['stopped', among('caller', { 'call:g': 0.4 }), SERVICES, false],
+  ['stopped', among('program', { shop: 1 }), SERVICES, false],
+  ['stopped', among('caller', { 'call:g': 1 }), {}, false],
   ['failures', {}, DEEPER, true],
   ['failures', { knownSeconds: 10 }, DEEPER, false],
   ['failures', { isStreak: true }, DEEPER, false],
@@ -39,6 +46,12 @@ it.each<['time' | 'failures', Traits, Partial<Leads>, boolean]>([
   ['failures', early(140, 0, 280), {}, true],
   ['time', { ...early(140), ...among('node', { a: 1 }) }, { busyNodes: new Set('a') }, true],
   ['time', { ...early(140), ...among('node', { a: 1 }) }, { busyNodes: new Set('b') }, false],
+  [
+    'time',
+    { ...early(140), ...among('node', { a: 1 }), series: LOOP },
+    { busyNodes: new Set('a') },
+    false,
+  ],
 ])(
   'case %#: holds a finding about %s only while its cause may be unknown',
   (symptom, traits, leads, held) => {

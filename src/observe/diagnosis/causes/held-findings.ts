@@ -7,7 +7,7 @@
 import { GROWTH_MIN, rateOf, successesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { type Change, changeOf } from '../accounts/time.ts'
-import { affectedValues, type Degradation } from '../detectors/degradation.ts'
+import { affectedValues, type Degradation, weightsOf } from '../detectors/degradation.ts'
 import type { WorkStep } from './edge-steps.ts'
 import type { StatedOrigin } from './stated-origin.ts'
 import { CAUSE_SHARE_MIN } from './walk.ts'
@@ -15,6 +15,7 @@ import { CAUSE_SHARE_MIN } from './walk.ts'
 export interface Leads {
   readonly steps: readonly WorkStep[]
   readonly stated: StatedOrigin
+  readonly hasServices?: boolean | undefined
   /** The names of the nodes whose event loop was delayed in the latest interval. */
   readonly busyNodes?: ReadonlySet<string> | undefined
 }
@@ -23,10 +24,14 @@ export interface Leads {
 const SLOW_ORIGIN_SECONDS = 50
 /** An early slowdown is dated from its first slow operations, and its origin from many of them. */
 const AFTER_EARLY_SECONDS = 20
+/** The judge of a sender does not count the intervals in which a lost node's rows are missing. */
+const STOPPED_SENDER_SECONDS = 20
 
 export function isHeld(degradation: Degradation, leads: Leads): boolean {
   const { isEarly, isStreak, knownSeconds, seenAt, since, symptom, wasEarly } = degradation
   if (knownSeconds === undefined) return false
+  if (symptom === 'stopped' && leads.hasServices)
+    return isSentByWork(degradation) && knownSeconds < STOPPED_SENDER_SECONDS
   const isDeeper = isOriginDeeper(degradation, leads)
   if (isEarly) return isDeeper || hasMoreLoad(degradation) || involvesBusyNode(degradation, leads)
   if (!isDeeper) return false
@@ -36,6 +41,11 @@ export function isHeld(degradation: Degradation, leads: Leads): boolean {
       : (seenAt.at(-1) ?? since) - since < SLOW_ORIGIN_SECONDS
   // The failures of a server, and those of rare work, are listed only through those of the caller.
   return knownSeconds === 0 && !isStreak && leads.stated.origin?.step.kind !== 'dependency'
+}
+
+function isSentByWork(degradation: Degradation): boolean {
+  const weights = weightsOf(degradation, 'caller')
+  return weights.reduce((sum, [, weight]) => sum + weight, 0) >= CAUSE_SHARE_MIN
 }
 
 function isOriginDeeper({ isNested }: Degradation, { stated, steps }: Leads): boolean {
@@ -60,6 +70,7 @@ function hasMoreLoad({ books, series: { operation } }: Degradation): boolean {
 
 /** A busy event loop delays all that its process measures, and its requests before they begin. */
 function involvesBusyNode(degradation: Degradation, { busyNodes, steps }: Leads): boolean {
+  if (degradation.series.kind === 'resource') return false
   const callees = steps.flatMap(({ edge }) => edge?.nodes ?? [])
   return [...affectedValues(degradation, 'node'), ...callees].some((name) => busyNodes?.has(name))
 }

@@ -39,7 +39,8 @@ export function part(of: string, effect: Fault, share: number, cases?: Cases): F
 /** A fault of a node explains the part of the work that ran on it or entered through it. */
 export function byNodes(one: Degradation, effect: Effect, places: Places): FindingPart[] {
   const { kind, operation } = one.series
-  if (effect === 'surged' || effect === 'larger' || effect === 'other') return []
+  if (effect === 'surged') return ofOrphans(one, places)
+  if (effect === 'larger' || effect === 'other') return []
   const stored = partInStorage(one, effect)
   // An operation that has ended with an error of its own has had all that it needed.
   const mayLack = casesOf(one).ending !== 'error'
@@ -73,6 +74,16 @@ export function byNodes(one: Degradation, effect: Effect, places: Places): Findi
     ...onNodes,
     ...releases.map(([release, share]) => part('releases', faults.releaseBlocking(release), share)),
   ]
+}
+
+/** What a route sends after its client has left has no caller, and is known only by its node. */
+function ofOrphans({ contributions, series }: Degradation, places: Places): FindingPart[] {
+  const orphans = contributions.filter(({ labels }) => labels.caller === undefined)
+  const label = series.kind === 'dependency' ? 'node' : 'entry'
+  return weightsOf({ contributions: orphans }, label).flatMap(([node, share]) => {
+    const id = places.nodeIdOf(node)
+    return id === undefined ? [] : part('orphans', faults.orphansAt(id), share)
+  })
 }
 
 /** Returns the ways in which a node that is lost, or at a limit, can have harmed this work. */

@@ -152,6 +152,11 @@ it('begins at the most harmed work that no other harmed work calls, in any order
   for (const all of [walks, walks.toReversed()]) expect(placeOf(...all)).toBe('b pay db, work db')
 })
 
+it('includes the entry that floods its callee', () => {
+  const flooded = harmed('call:pay', { parts: [{ effect: LOAD, share: 1, isUpward: true }] }, 9)
+  expect(placeOf([flooded, surge('call:pay'), ENTRY])).toBe('/buy@shop, work /buy@shop')
+})
+
 it('keeps the last 16 steps', () => {
   const chain = Array.from({ length: 18 }, (_, no) => harmed(`call:${no}`))
   expect(placeOf(chain)).toMatch(/^2 3 .* 17, work 17$/)

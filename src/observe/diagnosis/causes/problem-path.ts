@@ -33,7 +33,14 @@ export function pathOf(
     .map((start) => ({ start, path: distinct(descentFrom(start, causeOf)) }))
   const inner = new Set(descents.flatMap(({ path }) => path.slice(1).map(callerLabel)))
   const isInner = ({ path: [first] }: Descent) => Number(inner.has(callerLabel(first as PathStep)))
-  const [descent] = descents.sort((a, b) => isInner(a) - isInner(b) || mostHarmedFirst(a, b))
+  // The callee of a flood leads up to its origin, so its own descent lacks that.
+  const lacksRoot = ({ start }: Descent) =>
+    Number(
+      isHarmed(root) && downwardFrom(start, causeOf).at(-1) !== pathFrom(start, causeOf).at(-1),
+    )
+  const [descent] = descents.sort(
+    (a, b) => lacksRoot(a) - lacksRoot(b) || isInner(a) - isInner(b) || mostHarmedFirst(a, b),
+  )
   if (descent === undefined) return {}
   // A rule does not know the service of its work, but another finding may.
   const known = [
@@ -58,11 +65,15 @@ function isHarmed(finding: Finding): boolean {
   )
 }
 
-/** Returns the harmed work on a walk, as far as that goes down. */
-function descentFrom(start: Finding, causeOf: Causes<Finding>): PathStep[] {
+function downwardFrom(start: Finding, causeOf: Causes<Finding>): Finding[] {
   const all = pathFrom(start, causeOf)
   const turn = all.findIndex((stop, index) => isUpward(stop, all[index + 1]))
-  const stops = turn < 0 ? all : all.slice(0, turn + 1)
+  return turn < 0 ? all : all.slice(0, turn + 1)
+}
+
+/** Returns the harmed work on a walk, as far as that goes down. */
+function descentFrom(start: Finding, causeOf: Causes<Finding>): PathStep[] {
+  const stops = downwardFrom(start, causeOf)
   const harmed = stops.filter(isHarmed)
   const [caller] = start.work?.kind === 'dependency' ? callersOf(start) : []
   const steps = stops.flatMap((stop) => {

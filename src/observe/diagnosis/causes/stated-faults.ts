@@ -22,7 +22,7 @@ import {
   workflowQueue,
 } from '../../../core/wire/index.ts'
 import { answerBehindFailures, answerBehindTime } from '../accounts/answers.ts'
-import { rateOf, successesOf } from '../accounts/load.ts'
+import { GROWTH_MIN, rateOf, successesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import {
   accountOfTime,
@@ -48,7 +48,7 @@ import { delayMsOf } from '../detectors/harm.ts'
 import { casesOf, explainedCasesOf, pilingSince } from './affected-cases.ts'
 import type { WorkStep } from './edge-steps.ts'
 import { DELAYS_PER_OPERATION, type Places, part, suspectsAt } from './node-steps.ts'
-import { floodedChildOf, shareOfChild } from './steps.ts'
+import { floodedChildOf, isSlowApartFromFailures, shareOfChild } from './steps.ts'
 
 export interface FaultContext extends Places {
   /** The ids of the nodes on which the affected work ran. */
@@ -58,6 +58,8 @@ export interface FaultContext extends Places {
   readonly similarTopic: string | undefined
   /** Whether the traffic of the same subject has multiplied too. */
   readonly hasSurged: boolean
+  /** Whether the work's own time has a finding beside that of its whole time. */
+  readonly isDivided?: boolean
 }
 
 interface Links {
@@ -86,6 +88,8 @@ export function statedFaults(
   Finding,
   'cases' | 'causes' | 'delayMs' | 'effects' | 'explainsCases' | 'explainsMs' | 'parts'
 > {
+  // The finding about all failures of the work has its links.
+  if (degradation.isOwnPart) return {}
   const { kind } = degradation.series
   const delayMs = delayMsOf(degradation)
   const explains = delayMs !== undefined && {
@@ -111,6 +115,7 @@ export function statedFaults(
     atDoor(degradation),
     toCallers(degradation),
     ofSilentCallees(steps),
+    asSender(degradation, context),
     ...(loops ? [asLoop(degradation)] : []),
   ]
   return {
@@ -121,6 +126,10 @@ export function statedFaults(
     ],
     parts: [
       ...steps.map(({ edge: _, ...step }) => step),
+      // If no child turns out to have half of the added time, the two findings are one problem.
+      ...(context.isDivided && degradation.symptom === 'time'
+        ? [part('own time', faults.delayedByItself(degradation.series), 1)]
+        : []),
       ...((kind === 'dependency' ? isOfAskers(degradation, steps) : !hasChild)
         ? besideOtherWork(degradation, context)
         : []),
@@ -217,8 +226,11 @@ function when(condition: boolean, ...links: Fault[]): Fault[] {
 }
 
 function asWork(degradation: Degradation, context: FaultContext): Links {
-  const { clusterId, isOwnDatabase, nodes, similarTopic } = context
+  const { clusterId, isDivided, isOwnDatabase, nodes, similarTopic } = context
   const { series, symptom } = degradation
+  // The harm of the callers must follow the larger part of the time.
+  if (isDivided && symptom === 'own_time')
+    return { causes: [faults.delayedByItself(series)], effects: [] }
   const effect = effectOf(degradation)
   const work = endedWorkOf(degradation)
   const isDelayed = effect === 'slow' || effect === 'waiting'
@@ -280,6 +292,19 @@ function toCallers(degradation: Degradation): Links {
 function ofSilentCallees(steps: readonly WorkStep[]): Links {
   const silent = steps.flatMap(({ edge }) => (edge?.at === 'silence' ? edge.callee : []))
   return { causes: silent.map((callee) => faults.output('stopped', callee)), effects: [] }
+}
+
+/** States the added work that a rule or a detector sees without knowing who has sent it. */
+function asSender(degradation: Degradation, { nodes }: FaultContext): Links {
+  const { books, series, symptom } = degradation
+  const rate = books && rateOf(books, series.operation)
+  const isRetried = symptom === 'abandoned' && !!rate && rate.now > GROWTH_MIN * rate.before
+  const flooded = floodedChildOf(degradation)?.line
+  const causes = [
+    ...when(isRetried && series.kind === 'route', ...nodes.map(faults.orphansAt)),
+    ...(flooded?.kind === 'call' ? [faults.callsTraced('failing', flooded.name)] : []),
+  ]
+  return { causes, effects: [] }
 }
 
 /** Says whether the work starts much less or much more other work than it used to. */
@@ -396,7 +421,10 @@ function toRules(degradation: Degradation, context: FaultContext, hasChild: bool
         ...when(isDeadline, faults.deadlineTooShort(name)),
         ...when(isTraced && isTrouble, faults.callsTraced(state, name)),
       ],
-      effects: when(!isDeadline && isTrouble, faults.callsFailing(name)),
+      effects: when(
+        !isDeadline && isTrouble && !isSlowApartFromFailures(degradation),
+        faults.callsFailing(name),
+      ),
     }
   }
   const isUnknown = degradation.error?.includes(UNKNOWN_QUEUE_TEXT) === true

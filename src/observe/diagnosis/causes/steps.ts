@@ -66,6 +66,11 @@ import { CAUSE_SHARE_MIN } from './walk.ts'
 
 /** Smaller parts are noise, and would only make the finding large. */
 const SHARE_MIN = 0.05
+/** The shares of slow and of failed operations are measured apart, and differ by chance. */
+const SLOW_SUCCESSES_MIN = 0.15
+const BUSY_SERVERS_MIN = 0.5
+/** This much more work may also exhaust what is not measured, such as the caller's processor. */
+const FLOOD_FACTOR = 4
 
 /** @param places Without them, the steps to the nodes of the work are left out. */
 export function stepsOf(degradation: Degradation, places?: Places): WorkStep[] {
@@ -128,7 +133,7 @@ export function shareOfChild(parts: readonly WorkStep[]): number {
 type Account = (degradation: Degradation, books: Books) => WorkStep[]
 
 const ACCOUNTS: Readonly<Record<Effect, Account>> = {
-  slow: (one, books) => [...ofTime(one, books), ofFailedCases(one, books)],
+  slow: (one, books) => [...ofTime(one, books), ...ofFailedCases(one, books)],
   waiting: (one, books) => [
     ...ofRunning(one, books),
     ...ofOwnEdge(one, books, 'time', 1),
@@ -272,7 +277,11 @@ function ofTime(one: Degradation, books: Books): WorkStep[] {
   return [
     ...terms.flatMap(ofTerm),
     ...ofOwnEdge(one, books, 'time', rest),
-    part('arrivals', faults.traffic('surged', arrivals), rest),
+    part(
+      'arrivals',
+      faults.traffic('surged', arrivals),
+      mayBeOverloaded(one, books, all) ? rest : 0,
+    ),
     part('size', faults.larger(arrivals), rest),
     // A blocking command is not measured, so its time shows only in the requests behind it.
     part('blocking', faults.awaited(blockingCommandReason(series.name)), rest, {
@@ -281,6 +290,23 @@ function ofTime(one: Degradation, books: Books): WorkStep[] {
     ...(series.operation === 'hold' ? ofHolder(books, rest) : []),
     ...(series.kind === 'cache' ? [part('misses', faults.missed(series), rest)] : []),
   ]
+}
+
+/**
+ * By the utilisation law, work has to queue only if its arrivals, times the time that each used to
+ * take, keep at least one server busy. So twice as many requests of a millisecond do not explain
+ * why they now take a second.
+ */
+function mayBeOverloaded(one: Degradation, books: Books, terms: readonly TimeTerm[]): boolean {
+  const { affected, affectedPerSecond, operations, scope, series } = one
+  const rate = rateOf(books, series.operation)
+  const ms = terms.find(({ is }) => is === 'rest')?.ms
+  const { now, usual = rate.before } = one.surge ?? { now: rate.now }
+  if (ms === undefined || now >= FLOOD_FACTOR * usual) return true
+  if (((scope && delayMsOf(one)) ?? growthOf(ms)) < NOTICEABLE_MS) return true
+  // What the other callers or nodes do not wait for cannot be filled by their requests.
+  const inScope = scope && affectedPerSecond && per(affectedPerSecond * operations, affected)
+  return ((inScope || rate.now) * ms.before) / 1000 >= BUSY_SERVERS_MIN
 }
 
 /** A lock or a connection is held for longer if its holder waits for other work meanwhile. */
@@ -311,12 +337,25 @@ function slowShareOf({ levels }: Degradation): number {
 }
 
 /** Failures account for no more of the slow operations than have failed. */
-function ofFailedCases(one: Degradation, books: Books): FindingPart {
+function ofFailedCases(one: Degradation, books: Books): WorkStep[] {
   const { overallShare, series } = one
+  if (isSlowApartFromFailures(one)) return []
   const failed = growthOf(accountOfFailures(books, series.operation).amount)
   // A few failures are taken for the slow operations only if they are timeouts.
   const fault = failed >= SHARE_MIN ? faults.failing : faults.timingOut
-  return part('failures', fault(series), per(failed, overallShare ?? slowShareOf(one)))
+  return [part('failures', fault(series), per(failed, overallShare ?? slowShareOf(one)))]
+}
+
+/** A failing child does not explain why the work's own code is slow also when it succeeds. */
+export function isSlowApartFromFailures(one: Degradation): boolean {
+  const { books, overallShare, series } = one
+  if (books === undefined || effectOf(one) !== 'slow') return false
+  const { amount, terms } = accountOfFailures(books, series.operation)
+  return (
+    (terms[0]?.share ?? 0) >= CAUSE_SHARE_MIN &&
+    restOf(accountOfTime(books, series.operation)?.terms ?? []) >= CAUSE_SHARE_MIN &&
+    (overallShare ?? slowShareOf(one)) - growthOf(amount) >= SLOW_SUCCESSES_MIN
+  )
 }
 
 /** Work runs out of time where it spends that time. */

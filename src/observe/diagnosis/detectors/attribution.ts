@@ -122,6 +122,7 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
     overallShare: shareOf(count(measured.slice(-SHOWN_INTERVALS).flatMap((one) => one.rows))),
     error: error?.example,
     hasOtherErrors: error?.hasOthers,
+    nextError: error?.next,
     isConsumerSilent: error?.fingerprint === CONSUMER_SILENT,
     reason: measure.name === 'loads' ? commonestReason(shown) : undefined,
     isStreak: deviation.isStreak,
@@ -201,7 +202,7 @@ function scopeOf(
   let clearest = CONTRAST_MIN
   for (const label of labels) {
     for (const [value, own] of Map.groupBy(rows, (row) => row.labels[label])) {
-      if (value === undefined) continue
+      if (value === undefined || isWiderService(label, own, best)) continue
       const inside = proportionIn(own, measure, fromBucket)
       const outside = { bad: all.bad - inside.bad, total: all.total - inside.total }
       const excess = inside.bad - inside.total * usualShare
@@ -218,6 +219,11 @@ function scopeOf(
     }
   }
   return best
+}
+
+/** A service has more peers than one of its instances, but its healthy instances are no scope. */
+function isWiderService(label: ScopeLabel, own: readonly JudgedRow[], best?: Scope): boolean {
+  return label === 'service' && rowsIn(own, best).length < own.length
 }
 
 /**
@@ -322,12 +328,14 @@ function hasNoError(measure: Measure, { series }: SlicedSeries): boolean {
   return isSized(measure) || (measure.name === 'abandoned' && series.kind === 'route')
 }
 
-function commonestError(
-  rows: readonly JudgedRow[],
-  measure: Measure,
-):
-  | { readonly fingerprint: string; readonly example: string; readonly hasOthers: boolean }
-  | undefined {
+interface CommonestError {
+  readonly fingerprint: string
+  readonly example: string
+  readonly hasOthers: boolean
+  readonly next: Degradation['nextError']
+}
+
+function commonestError(rows: readonly JudgedRow[], measure: Measure): CommonestError | undefined {
   const cells = rows
     .filter((row) => proportionIn([row], measure, 0).bad > 0)
     .map(({ cell }) => cell)
@@ -336,8 +344,10 @@ function commonestError(
   const [fingerprint, { count, example }] = commonest
   // A fingerprint keeps numbers that look like status codes, but one that never repeats is an id.
   const kindOf = (text: string) => (count > 1 ? text : text.replace(/\d+/g, '?'))
-  const hasOthers = others.some(([other]) => kindOf(other) !== kindOf(fingerprint))
-  return { fingerprint, example, hasOthers }
+  const [, other] = others.find(([one]) => kindOf(one) !== kindOf(fingerprint)) ?? []
+  const all = others.reduce((sum, [, one]) => sum + one.count, count)
+  const next = other && { example: other.example, share: other.count / all }
+  return { fingerprint, example, hasOthers: next !== undefined, next }
 }
 
 function commonestReason(rows: readonly JudgedRow[]): string | undefined {

@@ -104,6 +104,10 @@ export interface Degradation {
   /** The most frequent error of the affected operations. */
   readonly error?: string | undefined
   readonly hasOtherErrors?: boolean | undefined
+  /** The most frequent of the other errors, and its part of all errors. */
+  readonly nextError?: { readonly example: string; readonly share: number } | undefined
+  /** Whether it has only the failures that the children of the work do not explain. */
+  readonly isOwnPart?: boolean
   /** Whether that error is a delivery without an answer, as when the consumer has crashed. */
   readonly isConsumerSilent?: boolean | undefined
   /** Why most of the missed cache entries had to be loaded, or why a queue gets no messages. */
@@ -118,6 +122,10 @@ export interface Degradation {
   readonly isStanding?: boolean
   /** Whether the fabric has several services, so that sentences must say which one is meant. */
   readonly namesService?: boolean | undefined
+  /**
+   * The rates of the subject's traffic, if that has multiplied too. It may have done so earlier.
+   */
+  readonly surge?: Levels | undefined
   readonly change?: WorkChange | undefined
   /** Further changes that fit, but are less specific. */
   readonly otherChanges?: readonly WorkChange[]

@@ -120,6 +120,61 @@ describe('a cause', () => {
     expect(summary).not.toContain('added time is in requests')
   })
 
+  it.each([
+    ['RangeError: no discount', 40, 2],
+    ['Error: the breaker is open', 40, 1],
+    ['TypeError: no rows', 60, 1],
+  ])(
+    'of a third of the failures is %s, if the child has %i of 60: %i problems',
+    (error, ofChild, problems) => {
+      const failing = (counts: Record<string, number>) => ({
+        ...timed(100, 9),
+        failures: Object.values(counts).reduce((sum, count) => sum + count),
+        errors: Object.fromEntries(
+          Object.entries(counts).map(([example, count]) => [example, { count, example }]),
+        ),
+      })
+      const child = (cell: WorkCell) => row('dependency', 'db.test', cell, { caller: 'call:quote' })
+      const bench = afterHealthyMinute([quote(timed(100, 9)), child(timed(100, 5))])
+      const summaries = bench.run(6, [
+        quote(failing({ down: 40, [error]: 20 })),
+        child(failing({ down: ofChild })),
+      ])
+      expect(summaries).toHaveLength(problems)
+      expect(
+        summaries.some((one) => one.startsWith(`20 % of calls of 'quote'`) && one.includes(error)),
+      ).toBe(problems > 1)
+    },
+  )
+
+  describe('of a slow child is not that of the slow code beside it', () => {
+    const rows = (ownMs: number, childMs: number, unchanged = 0, failures = 0) => [
+      quote({ ...timed(60 - unchanged, ownMs + childMs), own: timed(60 - unchanged, ownMs).total }),
+      ...(unchanged
+        ? [quote({ ...timed(unchanged, childMs), own: timed(unchanged, 10).total })]
+        : []),
+      row('dependency', 'db.test', { ...timed(60, childMs), failures }, { caller: 'call:quote' }),
+    ]
+    const summariesOf = (now: WorkRow[]) => afterHealthyMinute(rows(10, 40)).run(9, now).sort()
+    const ofChild = expect.stringMatching(/^Requests to db.test take/)
+
+    it('if all of the work has that delay too', () => {
+      const ofCode = expect.stringMatching(/^Calls of 'quote' .*take 290 ms outside nested calls/)
+      expect(summariesOf(rows(310, 800))).toEqual([ofCode, ofChild])
+    })
+
+    it.each([
+      ['only some of it has the delay, as in the line for a limit', rows(310, 800, 15)],
+      ['the delay is small', rows(60, 800)],
+    ])('unless %s', (_, now) => {
+      expect(summariesOf(now)).toEqual([ofChild])
+    })
+
+    it('unless the delay may be the pause before a retry', () => {
+      expect(summariesOf(rows(310, 800, 0, 20)).join()).not.toContain("quote' take")
+    })
+  })
+
   const withDatabase = (ms: number, failures = 0, waitedMs = ms) => {
     const errors = { x: { count: failures, example: 'not available' } }
     return [

@@ -334,7 +334,8 @@ export class SeriesWatch {
       found.set(name, explainDeviation(sliced, clearest as SliceDeviation))
     }
     for (const one of this.#explainedTraffic(traffic, at, conditions)) found.set(one.symptom, one)
-    if (found.has('time')) found.delete('own_time')
+    // Beside a slow child, the work's own time may show a second fault. harm.ts decides that.
+    if (found.has('time') && !found.get('time')?.isNested) found.delete('own_time')
     if (found.has('no_subscriber') || this.#accepted.includes('unheard')) found.delete('unheard')
     if (this.#accepted.includes('full')) found.delete('full')
     const all = [...found.values()]

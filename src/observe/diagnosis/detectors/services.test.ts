@@ -25,6 +25,20 @@ const findings = (bench: Bench) => bench.roots().map(({ finding }) => finding)
 const deploy = (bench: Bench, labels: WorkLabels) =>
   bench.changed({ kind: 'release', summary: `${labels.node} has ${labels.release}`, labels })
 
+it('blames the one blocked instance of a service, however many other services there are', () => {
+  const loop = (ms: number, labels: WorkLabels, count = 100) =>
+    row('resource', 'event_loop', timed(count, ms), labels)
+  const others = [on('stock', 1), ...[...'abcdefg'].map((name) => on(name))].map((one) =>
+    loop(0.1, one),
+  )
+  const bench = severalServices()
+  bench.run(8, [loop(0.1, on('stock', 2)), ...others])
+  const blocked = [loop(300, on('stock', 2), 85), loop(0.1, on('stock', 2), 15)]
+  expect(bench.run(3, [...blocked, ...others])).toEqual([
+    expect.stringMatching(/stock-2 is blocked.* by 280 ms.*for other nodes/),
+  ])
+})
+
 describe('a route that two services have', () => {
   it('may always be slower in one of them', () => {
     const rows = [health(good, on('orders')), health(slow, on('stock'))]

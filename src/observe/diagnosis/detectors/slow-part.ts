@@ -119,7 +119,7 @@ function wordsOf({ is, statement }: SlowPart, server: string) {
       }
     case 'only_statement':
       return {
-        detail: `That time is spent in the statement '${statement}'. No other was seen, so the whole server may be slow.`,
+        detail: `That time is spent in the statement '${statement}'. The traces have no other statement to compare it with.`,
         remedy: 'Run that statement with EXPLAIN ANALYZE, and compare it with a trivial one.',
       }
     case 'all_statements':
