@@ -57,6 +57,7 @@ export {
   endingOf,
   failedStepIn,
   type LostTime,
+  MEASURED_SECONDS_MIN,
   UNSERVED_CASES,
 } from './doctor/cases.ts'
 export { commands, isKnownCommand } from './doctor/commands.ts'
@@ -85,7 +86,7 @@ export {
 export { addressStateIn, addressStateOf } from './doctor/facts/address-state.ts'
 export type { ClockOffset } from './doctor/facts/clock-offsets.ts'
 export { type FactsOf, factsOf } from './doctor/facts/facts-shape.ts'
-export { CERTAIN_FAILURES, FailingFunctions, isFailing } from './doctor/facts/failing-functions.ts'
+export { FailingFunctions, isFailing } from './doctor/facts/failing-functions.ts'
 export {
   type AddressState,
   type AlertFacts,

@@ -80,7 +80,7 @@ export const UNSERVED_CASES: ExplainedCases = {
 export const CACHE_MISSES_SECONDS = 300
 
 /** No detector measures its rate over a shorter time. */
-const MEASURED_SECONDS_MIN = 20
+export const MEASURED_SECONDS_MIN = 20
 
 /** Returns the rate that a detector sees, or without `seconds` the highest one that it can see. */
 export function casesPerSecond(count: number, seconds = 0): number {

@@ -125,6 +125,11 @@ describe.each<[string, Case[]]>([
         ['arrivals → traffic-surged: call:f 1 upward'],
       ],
       [
+        'the pauses before retries, although failures take less time',
+        call('own_time', { '': took(100, 120), [DB]: took(160, 2, { failures: 60 }) }),
+        ['children → failed: dependency:db 1', 'arrivals → traffic-surged: call:f 1 upward'],
+      ],
+      [
         'the whole time of work without a past',
         call('time', { '': took(100, 500), [DB]: took(100, 400) }, { before: {} }),
         ['children → delayed: dependency:db 0.8'],

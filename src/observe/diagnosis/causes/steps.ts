@@ -235,10 +235,10 @@ function ofTime(one: Degradation, books: Books): WorkStep[] {
   // Work without a past has no added time, so a child must have most of its whole time.
   if (all === undefined)
     return ofChildren('children', accountOfRunning(books, series.operation), books)
-  // The pauses between retries are a part of the rest.
-  const retried = all.find((term) => term.is === 'child' && term.grewBy === 'retries')
   // The work's own time includes its steps, but no other child.
   const isOwn = one.symptom === 'own_time'
+  // The pauses between retries are a part of the rest.
+  const retried = all.find((term) => term.is === 'child' && term.grewBy === 'retries')
   const isStep = (term: TimeTerm) => term.is === 'child' && term.line.kind === 'step'
   const terms = all.filter((term) => !isOwn || term === retried || isStep(term))
   const rest = isOwn ? 1 : restOf(all)
@@ -257,7 +257,8 @@ function ofTime(one: Degradation, books: Books): WorkStep[] {
     if (term === retried) {
       // Only the operations that have retried have paused.
       const paused = Math.min(1, growthOf(term.failures) / slowShareOf(one))
-      const share = term.share + paused * Math.max(0, rest)
+      // The child's share is one of the whole time, which may even have shrunk.
+      const share = (isOwn ? Math.max(0, term.share) : term.share) + paused * Math.max(0, rest)
       return stepsTo(books, term.line, 'failures', { of: 'children', share })
     }
     // More children are the doing of this work itself.

@@ -15,7 +15,6 @@ import type {
 import {
   ASKED_TIMES,
   asSentence,
-  CERTAIN_FAILURES,
   casesPerSecond,
   commands,
   DELAYED_CASES,
@@ -25,13 +24,13 @@ import {
   faults,
   HANGING_SECONDS,
   isFailing,
+  MEASURED_SECONDS_MIN,
   remedyForError,
   rule,
   severityOf,
   subjects,
   timesRefused,
   UNKNOWN_ERROR,
-  WORK_INTERVAL_SECONDS,
 } from '../../../core/telemetry/index.ts'
 import type { ProblemWork } from '../../../core/wire/index.ts'
 
@@ -64,12 +63,12 @@ export const failingFunctions = rule({
     perSecond: failuresPerSecond(failing),
   }),
   // Most of the calls that have run are among these failures, but a refused call has not run.
-  explainsCases: ({ failing }) => ({
+  explainsCases: ({ by, failing }) => ({
     endings:
       failing.because === undefined && endingOf(failing.error) === 'error'
         ? (['error', 'slow', 'timeout', 'unavailable'] as const)
         : undefined,
-    perSecond: explainedPerSecond(failing),
+    perSecond: explainedPerSecond(by, failing),
   }),
   causes: ({ failing: { because, error, name } }) => [
     faults.callsFailing(name),
@@ -92,11 +91,12 @@ function failuresPerSecond({ failed, last_at, since }: FailureFacts): number {
   return casesPerSecond(failed, last_at - since)
 }
 
-/** The report of a callee's node may be older than that of its caller, and so cover less time. */
-function explainedPerSecond(failing: FailureFacts): number {
-  const { failed, last_at, since } = failing
-  if (failed < CERTAIN_FAILURES) return failuresPerSecond(failing)
-  return failed / Math.max(WORK_INTERVAL_SECONDS, last_at - since)
+/** A report from the first seconds of a fault may be compared with a later one of the caller. */
+function explainedPerSecond(
+  { wall_clock: now }: NodeFacts,
+  failing: FailureFacts,
+): number | undefined {
+  return now - failing.since < MEASURED_SECONDS_MIN ? undefined : failuresPerSecond(failing)
 }
 
 function harmOf({ calls, failed, last_at, since }: FailureFacts): Harm {

@@ -29,7 +29,7 @@ interface Slot {
 const STILL_FAILING_SHARE = 0.35
 /** If this fraction of earlier calls failed too, a few consecutive failures are not significant. */
 const UNLUCKY_SHARE = 0.1
-export const CERTAIN_FAILURES = 15
+const CERTAIN_FAILURES = 15
 /**
  * The failures of a function that used to work are new, however few they are. Its report must last
  * until the detectors have found them.
