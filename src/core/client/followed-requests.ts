@@ -54,6 +54,8 @@ export interface FollowedRequest {
   readonly timeoutMs: number
   readonly signal?: AbortSignal | undefined
   readonly receiver?: PartReceiver | undefined
+  /** Called with the first part of each report. */
+  readonly onPart?: (part: unknown) => void
   readonly traceKey?: string | undefined
   /**
    * The same request as a plain frame, for nodes that do not support followed calls. It is
@@ -72,24 +74,14 @@ const REFUSED = 'Invalid RPC request role: rpc-follow'
 export type Followed = ReturnType<typeof createFollowed>
 
 export function createFollowed({ ask, callbacks, log, send, url }: FollowedDeps) {
-  const receivers = new Map<string, PartReceiver>()
-  const waiting = new Set<string>()
+  const running = new Map<unknown, FollowedRequest>()
   let isNoted = false
 
   return {
-    async run<T>({
-      kind,
-      plainText,
-      receiver,
-      signal,
-      text,
-      timeoutMs,
-      traceKey,
-      u,
-    }: FollowedRequest): Promise<T> {
+    async run<T>(request: FollowedRequest): Promise<T> {
+      const { kind, plainText, signal, text, timeoutMs, traceKey, u } = request
       const cancel = (): void => send(followCancel(u))
-      if (receiver !== undefined) receivers.set(u, receiver)
-      if (plainText === undefined) waiting.add(u)
+      running.set(u, request)
       signal?.addEventListener('abort', cancel, { once: true })
       try {
         return await ask<T>(u, text, kind, timeoutMs + ANSWER_MS, signal, undefined, traceKey)
@@ -108,15 +100,14 @@ export function createFollowed({ ask, callbacks, log, send, url }: FollowedDeps)
           )
         isNoted = true
       } finally {
-        receivers.delete(u)
-        waiting.delete(u)
+        running.delete(u)
         signal?.removeEventListener('abort', cancel)
       }
       return ask<T>(u, plainText, kind, timeoutMs, signal)
     },
 
     /** Returns whether a request must wait for an event before it runs. */
-    isWaiting: (u: string): boolean => waiting.has(u),
+    isWaiting: (u: string): boolean => running.has(u) && running.get(u)?.plainText === undefined,
 
     /**
      * Passes a report to its receiver. Returns false if the frame is not a report or arrives too
@@ -124,9 +115,10 @@ export function createFollowed({ ask, callbacks, log, send, url }: FollowedDeps)
      */
     reported(frame: ResponseFrame, characters: number): boolean {
       const { parts, progress, request_id: u } = frame as ResponseFrame & Partial<Report>
-      const receiver = typeof u === 'string' ? receivers.get(u) : undefined
+      const { onPart, receiver } = running.get(u) ?? {}
       if (receiver === undefined || !Array.isArray(parts)) return false
       if (progress) callbacks.run('onProgress', () => receiver.onProgress?.(progress))
+      if (parts.length > 0) onPart?.(parts[0])
       receiver.received(parts, characters, (count) => send(followTaken(u as string, count)))
       return true
     },

@@ -125,11 +125,7 @@ export class NodeCalls {
     if (caller === undefined)
       return this.#link.ask(u, text, kind, timeoutMs, signal, fun, traceIdIn(trace?.traceparent))
     const isQueued = fun.startsWith('queue_')
-    const { frame, traceKey } = nested(
-      isQueued ? text : withSentAt(text, this.#env.clock.wall()),
-      caller,
-      trace,
-    )
+    const { frame, traceKey } = nested(text, caller, trace, isQueued ? undefined : this.#env)
     const ask = () => this.#link.ask<T>(u, frame, kind, timeoutMs, signal, fun, traceKey)
     // A send or a job is a step of its own, with the id of its message.
     return isQueued ? ask() : asCall(this.#outgoing(options, fun, args), u, ask)
@@ -164,17 +160,23 @@ export class NodeCalls {
     const caller = callerOf(options, fun)
     const { partsAhead } = receiver ?? {}
     const isOwnLimit = hasOwnLimit(options)
-    const outer = currentScope()?.traceKey
+    const scope = currentScope()
+    const outer = scope?.traceKey
     const request = { u, kind, signal, receiver, traceKey: outer ?? traceIdIn(trace?.traceparent) }
     if (waitFor === undefined) {
       const text = followedFrame(plain, { id, timeoutMs, isOwnLimit, partsAhead, waits: [] })
-      const { frame, traceKey } = nested(text, caller, trace)
-      const run = () =>
-        this.#followed.run<T>({ ...request, text: frame, traceKey, timeoutMs, plainText: plain })
-      // The reader of a stream decides how long it takes.
-      return receiver === undefined
-        ? asCall(this.#outgoing(options, fun, args), u, run)
-        : inCurrentScope(fun, u, run)
+      const { frame, traceKey } = nested(text, caller, trace, this.#env)
+      return asCall(this.#outgoing(options, fun, args), u, (end) =>
+        this.#followed.run<T>({
+          ...request,
+          text: frame,
+          traceKey,
+          timeoutMs,
+          plainText: plain,
+          // After the first part, the reader of a stream decides how long it takes.
+          onPart: (part) => end?.answered(part, scope?.now() ?? 0),
+        }),
+      )
     }
     return this.#retryAfterShutdown(timeoutMs, signal, (leftMs, waitedSeconds) => {
       const waits = [{ waitFor: withExtendedBacklog(waitFor, waitedSeconds) }]
@@ -255,11 +257,14 @@ export class NodeCalls {
       waitFor === undefined ? [] : { command, waitFor },
     )
     if (waits.length === 0 && id === undefined) {
-      const [{ fun = '' } = {}] = cmds
-      const { frame, traceKey } = nested(text, currentScope()?.site?.label, trace)
-      return inCurrentScope(fun, u, () =>
-        this.#link.ask<T>(u, frame, kind, timeoutMs, signal, fun, traceKey),
-      )
+      const [{ args = [], fun = '', kwargs } = {}, second] = cmds
+      const caller = currentScope()?.site?.label
+      const { frame, traceKey } = nested(text, caller, trace, second ? undefined : this.#env)
+      const ask = () => this.#link.ask<T>(u, frame, kind, timeoutMs, signal, fun, traceKey)
+      // The time of several commands is not that of one edge.
+      return second
+        ? inCurrentScope(fun, u, ask)
+        : asCall(this.#outgoing({ kwargs, signal }, fun, args), u, ask)
     }
     const outer = currentScope()?.traceKey
     const frame = followedFrame(text, { id, timeoutMs, isOwnLimit: hasOwnLimit(options), waits })
@@ -275,11 +280,20 @@ export class NodeCalls {
   }
 }
 
-/** Names the work inside which a request is made, and returns the trace that the node will use. */
-function nested(text: string, caller: string | undefined, trace: TraceContext | undefined) {
+/**
+ * Names the work inside which a request is made, and returns the trace that the node will use.
+ * @param env If it is given, the frame also says when it was sent.
+ */
+function nested(
+  text: string,
+  caller: string | undefined,
+  trace: TraceContext | undefined,
+  env?: Env,
+) {
   const outer = caller === undefined ? undefined : currentScope()?.traceKey
+  const timed = caller && env ? withSentAt(text, env.clock.wall()) : text
   return {
-    frame: withCaller(withTraceKey(text, outer), caller),
+    frame: withCaller(withTraceKey(timed, outer), caller),
     traceKey: outer ?? traceIdIn(trace?.traceparent),
   }
 }

@@ -97,6 +97,31 @@ describe("the caller's end of a call", () => {
     ])
   })
 
+  it('lasts until the first part of a stream, as the end of its callee does', async () => {
+    using world = await shop()
+    world.fabric.register(1, 'prices', async function* () {
+      for (const ms of [30, 5_000]) {
+        await world.sleep(1, ms)
+        yield ms
+      }
+    })
+    const client = await world.fabric.client(1)
+    await checkout(world, async () => {
+      expect(await Array.fromAsync(client.stream('prices'))).toEqual([30, 5_000])
+    })
+    const ends = await endsOf(world)
+    expect(ends).toMatchObject([{ name: 'prices', caller: 'call:checkout', count: 1 }])
+    expect(ends[0]?.total?.sum_ms).toBeGreaterThanOrEqual(30)
+    expect(ends[0]?.total?.sum_ms).toBeLessThan(100)
+  })
+
+  it('is recorded for a request with one command', async () => {
+    using world = await shop()
+    const client = await world.fabric.client(1)
+    await checkout(world, () => client.request([{ name: 'a', fun: 'price', args: [{}] }]))
+    expect(await endsOf(world)).toMatchObject([{ name: 'price', callee: 'n1', count: 1 }])
+  })
+
   it.each([
     { by: 'node', calls: 1, clusters: 2 },
     { by: 'node', calls: 3, clusters: 1 },
