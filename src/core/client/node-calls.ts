@@ -257,14 +257,23 @@ export class NodeCalls {
       waitFor === undefined ? [] : { command, waitFor },
     )
     if (waits.length === 0 && id === undefined) {
-      const [{ args = [], fun = '', kwargs } = {}, second] = cmds
-      const caller = currentScope()?.site?.label
-      const { frame, traceKey } = nested(text, caller, trace, second ? undefined : this.#env)
+      const [{ args = [], fun = '', kwargs, name = '' } = {}, second] = cmds
+      const scope = currentScope()
+      const { frame, traceKey } = nested(
+        text,
+        scope?.site?.label,
+        trace,
+        second ? undefined : this.#env,
+      )
       const ask = () => this.#link.ask<T>(u, frame, kind, timeoutMs, signal, fun, traceKey)
       // The time of several commands is not that of one edge.
-      return second
-        ? inCurrentScope(fun, u, ask)
-        : asCall(this.#outgoing({ kwargs, signal }, fun, args), u, ask)
+      if (second || !scope) return inCurrentScope(fun, u, ask)
+      return asCall(this.#outgoing({ kwargs, signal }, fun, args), u, async (end) => {
+        const answer = await ask()
+        const results = kind === 'full' ? Object(answer).results : answer
+        end?.answered(results?.[name], scope.now())
+        return answer
+      })
     }
     const outer = currentScope()?.traceKey
     const frame = followedFrame(text, { id, timeoutMs, isOwnLimit: hasOwnLimit(options), waits })

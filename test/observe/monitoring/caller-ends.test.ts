@@ -118,8 +118,35 @@ describe("the caller's end of a call", () => {
   it('is recorded for a request with one command', async () => {
     using world = await shop()
     const client = await world.fabric.client(1)
-    await checkout(world, () => client.request([{ name: 'a', fun: 'price', args: [{}] }]))
-    expect(await endsOf(world)).toMatchObject([{ name: 'price', callee: 'n1', count: 1 }])
+    await checkout(world, async () => {
+      await client.call('price', {})
+      await client.request([{ name: 'a', fun: 'price', args: [{}] }])
+      await client.requestFull([{ name: 'b', fun: 'price', args: [{}] }])
+    })
+    const ends = await endsOf(world)
+    expect(ends).toMatchObject([{ name: 'price', callee: 'n1', count: 3 }])
+    expect(Object.keys(ends[0]?.shapes ?? {})).toEqual([shapeOf(1)])
+  })
+
+  it.each([
+    ['fails', 1],
+    ['is left by its reader', undefined],
+  ])('counts a stream that %s after its first part', async (how, failures) => {
+    using world = await shop()
+    world.fabric.register(1, 'prices', async function* () {
+      yield 1
+      await world.sleep(1, 50)
+      throw new TypeError('no price')
+    })
+    const client = await world.fabric.client(1)
+    await checkout(world, async () => {
+      for await (const _ of client.stream('prices')) if (how !== 'fails') break
+      await world.sleep(0, 100)
+    })
+    const ends = await endsOf(world)
+    expect(ends.map((end) => [end.count, end.failures, end.losses])).toEqual([
+      [1, failures, undefined],
+    ])
   })
 
   it.each([

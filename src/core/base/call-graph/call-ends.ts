@@ -5,7 +5,10 @@
 import type { Cancel } from '../env.ts'
 import type { WorkScope } from './work-scope.ts'
 
-/** One call at its caller. Only the first report of its end counts. All times are monotonic. */
+/**
+ * One call at its caller. Only the first report of its end counts, except that a stream may fail
+ * after its first answer. All times are monotonic.
+ */
 export interface CallerEnd {
   /** The id or URL of the node that is asked. It is undefined for the recording node itself. */
   node: string | undefined

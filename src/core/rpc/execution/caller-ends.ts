@@ -107,6 +107,7 @@ class MeasuredCall implements CallerEnd, Attempt {
   readonly sinceMs: number
   readonly caller: string
   node: string | undefined
+  #isAnswered = false
   readonly #ends: CallerEnds
   readonly #scope: WorkScope
   readonly #signal: AbortSignal | undefined
@@ -141,12 +142,14 @@ class MeasuredCall implements CallerEnd, Attempt {
   answered(value: unknown, nowMs: number): void {
     const meter = this.#end(nowMs, false)
     if (meter === undefined) return
+    this.#isAnswered = true
     meter.done(nowMs - this.sinceMs)
     noteShape(meter, this.#scope, value)
   }
 
   failed(error: unknown, nowMs: number): void {
     const isAborted = this.#signal?.aborted === true
+    if (this.#isAnswered) return isAborted ? undefined : this.#failedLater(error)
     if (isAborted || (error instanceof MpregError && error.code === 'request_timeout')) {
       this.#ends.awaited.set(Object(error), this.target)
       const why = isAborted ? 'the caller aborted the call' : "the caller's timeout passed"
@@ -162,6 +165,12 @@ class MeasuredCall implements CallerEnd, Attempt {
     // A call that is begun as the last act of some work was never meant to be awaited.
     if (nowMs - this.sinceMs < BURST_MS) this.#end(nowMs, false)?.done(nowMs - this.sinceMs)
     else this.#giveUp(nowMs, 'the caller went on without the answer')
+  }
+
+  #failedLater(error: unknown): void {
+    const meter = this.#ends.meterOf(this)
+    meter.failedLater(this.#ends.options.failureText(error))
+    noteFailure(this.#scope, meter)
   }
 
   #giveUp(nowMs: number, why: string): void {
