@@ -197,8 +197,8 @@ export const faults = {
   larger: ofWork('grown'),
   /** It starts more children than it used to. A run shares that with its deliveries. */
   repeated: ofWork('repeated'),
-  /** The subject is a node, on which more and more requests go on after their clients have left. */
-  orphansAt: about('orphans'),
+  /** On this node, more and more requests go on to use this work after their clients have left. */
+  orphansAt: (nodeId: string, work: MeasuredWork) => about('orphans')(`${nodeId} ${labelOf(work)}`),
   /** Something that the work calls fails. Failures without this fault are in the background. */
   childFailing: (work: MeasuredWork) => about('nested-failing')(labelOf(work)),
   /** Something that the work calls takes longer, waits longer or does not end. */

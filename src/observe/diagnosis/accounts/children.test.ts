@@ -17,7 +17,7 @@ it.each([
   ],
   ['retries until one succeeds', 500, { failures: 390, repeats: 390 }, undefined],
   ['a flood from half of the work', 260, { failures: 160 }, { before: 0.5, now: 2.6 }, 50],
-  ['retries of a cache that cannot be filled', 260, { failures: 250, repeats: 170 }, undefined, 10],
+  ['retries of a cache that cannot be filled', 270, { failures: 250, repeats: 170 }, undefined, 10],
   ['a cache that misses', 100, {}, undefined, 10],
 ])(
   'tells whether work has multiplied its use of a child: %s',

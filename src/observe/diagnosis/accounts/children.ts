@@ -33,8 +33,8 @@ export function isRunning(reason: string | undefined): boolean {
 
 /** Fewer units that succeed do not show which failures of a child they can bear. */
 const GOOD_UNITS_MIN = 5
-/** A smaller factor in the uses of a child may be chance. */
-const MORE_USES = 1.3
+/** Fewer added uses of a child, for each usual one or for each unit, may be chance. */
+const ADDED_USES_MIN = 0.3
 
 /**
  * The amount is the share of the units that fail. A child counts for the failures that it has in
@@ -114,13 +114,14 @@ export function multipliedUseOf(
   const usual = uses.before
   if (usual === 0 || uses.now < 2) return undefined
   // A flooded child fails often, so fewer successes than uses must be enough.
-  const hasMoreSuccesses = successes.now >= MORE_USES * usual
+  const hasMoreSuccesses = successes.now >= usual + ADDED_USES_MIN * Math.max(1, usual)
   // Retries of a whole batch repeat its successes too, but seldom in more than three attempts.
   if (uses.now <= 3 * usual)
     return hasMoreSuccesses && firstAttempts.now >= 2 * usual ? uses : undefined
   const { failures, repeats = 0 } = books.now.sumsOf(line)
   const areRetriesKnown = repeats >= failures / 2
-  const hasMoreAttempts = areRetriesKnown && firstAttempts.now >= MORE_USES * Math.max(1, usual)
+  const hasMoreAttempts =
+    areRetriesKnown && firstAttempts.now >= (1 + ADDED_USES_MIN) * Math.max(1, usual)
   return hasMoreSuccesses || hasMoreAttempts ? uses : undefined
 }
 

@@ -21,16 +21,10 @@ import {
   hasTimedOut,
   isRouteRefusal,
   type Symptom,
+  siblingOf,
   soleServiceOf,
 } from '../detectors/degradation.ts'
-import {
-  type Harm,
-  harmOf,
-  isBesideTime,
-  isCompletion,
-  isUnconfirmed,
-  mayLevelOff,
-} from '../detectors/harm.ts'
+import { type Harm, harmOf, isCompletion, isUnconfirmed, mayLevelOff } from '../detectors/harm.ts'
 import { adviceFor, evidenceWork, profileFor } from '../detectors/next-steps.ts'
 import { withOddOneOut } from '../detectors/odd-one-out.ts'
 import { similarTopic } from '../detectors/similar-topic.ts'
@@ -46,6 +40,7 @@ import {
   summaryOf,
   UNKNOWN_CAUSE,
 } from '../detectors/wording.ts'
+import { type Neighbours, placeOf } from './finding-places.ts'
 import { causesAmong } from './finding-walk.ts'
 import { isHeld, type Leads } from './held-findings.ts'
 import { ownFailuresBeside } from './own-failures.ts'
@@ -86,13 +81,11 @@ const OVERLOAD: readonly Symptom[] = ['failures', 'time', 'wait', 'refused', 'ab
 const KINDS_WITH_CASES: ReadonlySet<string> = new Set(['route', 'call', 'message', 'step', 'run'])
 
 /** What else was found about the subject of a degradation. */
-interface Related {
+interface Related extends Neighbours {
   /** The subscribed topic that an unheard one resembles. */
   readonly similar: string | undefined
   readonly harm: Harm
   readonly hasLosses: boolean
-  /** Whether the work's own time has a finding beside that of its whole time. */
-  readonly isDivided: boolean
   /** A loss that slowness has led to, or work that has piled up behind slow or failing work. */
   readonly loss: Degradation | undefined
   /** The surge that comes with a symptom of overload, or the symptom that comes with a surge. */
@@ -104,7 +97,14 @@ export function findingsAbout(
   found: readonly Degradation[],
   names: FabricNames,
 ): Map<Finding, Degradation> {
-  const degradations = [...found, ...found.flatMap((one) => ownFailuresBeside(one) ?? [])]
+  const keyOf = ({ series }: Degradation) => `${series.operation} ${callerLabel(series)}`
+  const earlierByKey = Map.groupBy(names.earlier ?? [], ([, one]) => keyOf(one))
+  const earlierOf = (one: Degradation) => earlierByKey.get(keyOf(one)) ?? []
+  const ownParts = found.flatMap((one) => {
+    const wasFound = earlierOf(one).some(([, its]) => its.isOwnPart)
+    return ownFailuresBeside(one, wasFound) ?? []
+  })
+  const degradations = [...found, ...ownParts]
   const drafts = new Map<Degradation, Draft>()
   const bySubject = Map.groupBy(degradations, ({ series }) => callerLabel(series))
   let patterns: readonly string[] | undefined
@@ -124,8 +124,16 @@ export function findingsAbout(
     const loss = resultAmong(listed, degradation)
     const coinciding = coincidingWith(degradation, listed)
     const hasLosses = alike.some((one) => effectOf(one) === 'losing')
-    const isDivided = isBesideTime(degradation, listed)
-    const related = { similar, harm, hasLosses, isDivided, loss, coinciding }
+    const sibling = siblingOf(degradation, listed)
+    const related = {
+      similar,
+      harm,
+      hasLosses,
+      sibling,
+      earlier: earlierOf(degradation),
+      loss,
+      coinciding,
+    }
     drafts.set(degradation, { related, finding: findingAbout(degradation, names, related) })
   }
   return withProvenResults(drafts, names)
@@ -187,7 +195,7 @@ function coincidingWith(
 }
 
 function findingAbout(found: Degradation, names: FabricNames, related: Related): Finding {
-  const { coinciding, harm, isDivided, similar } = related
+  const { coinciding, sibling, similar } = related
   const surge = [found, coinciding].find((one) => one?.symptom === 'surged')
   const degradation = { ...found, namesService: names.hasServices, surge: surge?.levels }
   const { change, scope, seenAt, series, since } = degradation
@@ -214,8 +222,8 @@ function findingAbout(found: Degradation, names: FabricNames, related: Related):
     node,
     nodes: series.kind === 'resource' ? nodes : [blamed ?? []].flat(),
     subject: series.name,
-    place: placeOf(degradation, names, related),
-    ...minorFlagsOf(found, harm, leads, names),
+    place: placeOf(degradation, related, names),
+    ...minorFlagsOf(found, leads, related),
     since,
     seenAt,
     ...(isCompletion(degradation) && { isCompletion: true }),
@@ -248,49 +256,25 @@ function findingAbout(found: Degradation, names: FabricNames, related: Related):
       nodes,
       isOwnDatabase: series.kind === 'dependency' && databaseServers.includes(series.name),
       similarTopic: similar,
-      isDivided,
+      isDivided: sibling !== undefined,
+      expectsFinding: stated.expectsFinding,
       hasSurged: coinciding?.symptom === 'surged',
     }),
   }
 }
 
-/** Tells the findings with one code and one subject apart. */
-function placeOf(degradation: Degradation, names: FabricNames, { isDivided }: Related): string {
-  const { isOwnPart, series, symptom } = degradation
-  const hasSibling =
-    adviceFor(degradation).code === 'work_lost' || (isDivided && symptom === 'time')
-  return [
-    series.kind === 'storage' ? names.nodeId : names.clusterId,
-    series.kind,
-    series.service ?? [],
-    series.operation ?? [],
-    hasSibling ? symptom : [],
-    isOwnPart ? 'own' : [],
-  ]
-    .flat()
-    .join(' ')
-}
-
 function minorFlagsOf(
   found: Degradation,
-  harm: Harm,
   leads: Leads,
-  names: FabricNames,
+  { earlier, harm }: Related,
 ): Pick<Finding, 'isHeld' | 'minor'> {
   if (harm === 'minor' || isUnconfirmed(found)) return { minor: true }
-  return mustWait(found, leads, names) ? { minor: true, isHeld: true } : {}
-}
-
-/** A finding that has been listed is not held again, although its fault now raises a doubt. */
-function mustWait(found: Degradation, leads: Leads, { earlier }: FabricNames): boolean {
-  const { series, symptom } = found
-  const isSame = (one: Degradation) =>
-    one.symptom === symptom &&
-    one.series.operation === series.operation &&
-    callerLabel(one.series) === callerLabel(series)
-  return (
-    isHeld(found, leads) && !earlier?.entries().some(([{ minor }, one]) => !minor && isSame(one))
+  // A finding that has been listed is not held again, although its fault now raises a doubt.
+  const wasListed = earlier.some(
+    ([{ minor }, its]) =>
+      !minor && its.symptom === found.symptom && its.isOwnPart === found.isOwnPart,
   )
+  return !wasListed && isHeld(found, leads) ? { minor: true, isHeld: true } : {}
 }
 
 function wordsFor(

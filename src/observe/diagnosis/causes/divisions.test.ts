@@ -636,12 +636,12 @@ it.each<Case>([
         { labels: { entry: 'n', caller: 'call:g' }, weight: 0.3 },
       ],
     }),
-    ['orphans → orphans:id 0.7'],
+    ['orphans → orphans:id call:f 0.7'],
   ],
   [
     'a surge at a server',
     degraded('dependency:db', 'surged', among('node', { n: 1 })),
-    ['orphans → orphans:id 1'],
+    ['orphans → orphans:id dependency:db 1'],
   ],
   ['larger messages', degraded('message:q send', 'bytes', ON_N), []],
 ])('suspects only the faults of a node that can lead to %s', (_, degradation, steps) => {

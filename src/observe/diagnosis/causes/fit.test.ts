@@ -131,6 +131,7 @@ it.each<[string, Traits, Partial<FindingPart>, boolean]>([
   ['work_slower', { since: 1_031, explainsCases: { since: 900 } }, {}, true],
   ['work_surged', { since: 1_000 }, { of: 'retries' }, true],
   ['work_surged', { since: 1_010 }, { of: 'retries' }, false],
+  ['work_surged', { since: 1_010 }, { of: 'orphans' }, false],
   ['work_surged', { since: 1_010 }, { of: 'callers' }, true],
   ['work_slower', { since: 1_010 }, { of: 'retries' }, true],
   ['work_slower', { since: 880 }, { isJoint: true }, true],

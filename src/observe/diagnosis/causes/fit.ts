@@ -122,7 +122,8 @@ function isTimely(cause: Finding, effect: Finding, { isJoint, of }: FindingPart)
   const isUnmeasured = isJoint === true && explainsMs === undefined
   const leadSeconds = effect.since - Math.min(since, explainsCases?.since ?? since)
   // An overload fails soon after its surge, but no retry comes before its failure.
-  const errorSeconds = of === 'retries' && effect.code === 'work_surged' ? 0 : ONSET_ERROR_SECONDS
+  const isOfRetries = effect.code === 'work_surged' && (of === 'retries' || of === 'orphans')
+  const errorSeconds = isOfRetries ? 0 : ONSET_ERROR_SECONDS
   return leadSeconds >= -errorSeconds && (!isUnmeasured || leadSeconds <= LEAD_SECONDS_MAX)
 }
 

@@ -82,7 +82,7 @@ function ofOrphans({ contributions, series }: Degradation, places: Places): Find
   const label = series.kind === 'dependency' ? 'node' : 'entry'
   return weightsOf({ contributions: orphans }, label).flatMap(([node, share]) => {
     const id = places.nodeIdOf(node)
-    return id === undefined ? [] : part('orphans', faults.orphansAt(id), share)
+    return id === undefined ? [] : part('orphans', faults.orphansAt(id, series), share)
   })
 }
 

@@ -6,16 +6,20 @@ import { accountOfFailures } from '../accounts/children.ts'
 import type { Degradation } from '../detectors/degradation.ts'
 import { CAUSE_SHARE_MIN } from './walk.ts'
 
-/** A failing child also causes errors without a request, such as those of a circuit breaker. */
-const PROGRAMMING_ERROR = /\b(?:Assertion|Range|Reference|Syntax|Type)Error\b/
 const SHARE_MIN = 0.2
+/** A bug that has been found stays so down to this share, so that its problem does not flap. */
+const LASTING_SHARE_MIN = 0.1
 const FAILURES_MIN = 8
 
-export function ownFailuresBeside(all: Degradation): Degradation | undefined {
-  const { affected, affectedPerSecond = 0, books, levels, nextError, series, symptom } = all
-  if (symptom !== 'failures' || books === undefined || nextError === undefined) return undefined
-  const { example, share } = nextError
-  if (share < SHARE_MIN || share * affected < FAILURES_MIN || !PROGRAMMING_ERROR.test(example))
+/**
+ * Other errors may come of the child without a request to it, such as those of a circuit breaker.
+ */
+export function ownFailuresBeside(all: Degradation, wasFound: boolean): Degradation | undefined {
+  const { affected, affectedPerSecond = 0, books, levels, programmingError, series, symptom } = all
+  if (symptom !== 'failures' || books === undefined || programmingError === undefined)
+    return undefined
+  const { example, share } = programmingError
+  if (share < (wasFound ? LASTING_SHARE_MIN : SHARE_MIN) || share * affected < FAILURES_MIN)
     return undefined
   const { terms } = accountOfFailures(books, series.operation)
   const ofChildren = terms.reduce((sum, term) => sum + term.share, 0)

@@ -48,6 +48,26 @@ it.each<[string, Degradation, string, Partial<FaultContext>?]>([
     'delayed: call:f, repeated: call:f, delayed-by-child: call:f, output-surged:call:f, traced-slow:f ← calls:f',
   ],
   [
+    'slow code beside a failing child',
+    degraded('call:f', 'time', {
+      ...{ before, overallShare: 1 },
+      now: { '': took(100, 500, { failures: 60 }), [DB]: took(100, 20, { failures: 60 }) },
+    }),
+    'delayed: call:f, output-stopped:call:f ←',
+  ],
+  [
+    'slow code beside a slow child',
+    degraded('call:f', 'own_time'),
+    'delayed-by-itself: call:f ← calls:f',
+    { isDivided: true },
+  ],
+  ['a bug beside a failing child', degraded('call:f', 'failures', { isOwnPart: true }), '←'],
+  ...[140, 141].map((count): [string, Degradation, string] => [
+    `${count} requests that are given up, after 100 that were not`,
+    degraded('route:/a', 'abandoned', { before, now: { '': took(count, 100) } }),
+    `delayed: route:/a, failed: route:/a${count > 140 ? ', orphans:n dependency:db' : ''} ←`,
+  ]),
+  [
     'failures under load',
     degraded('call:f', 'failures', { ...OF_G, error: 'TimeoutError' }),
     'failed: call:f, timed-out: call:f, traced-failing:f, nested-failing:call:g ← calls:f',

@@ -58,8 +58,10 @@ export interface FaultContext extends Places {
   readonly similarTopic: string | undefined
   /** Whether the traffic of the same subject has multiplied too. */
   readonly hasSurged: boolean
-  /** Whether the work's own time has a finding beside that of its whole time. */
+  /** Whether the work's own part of the harm has a finding beside that of the whole. */
   readonly isDivided?: boolean
+  /** Whether the child that has most of the harm is expected to have a finding. */
+  readonly expectsFinding?: boolean | undefined
 }
 
 interface Links {
@@ -72,7 +74,7 @@ const STUCK_DELAY_MS = 1_000
 /** A stop is noticed only after several intervals without work. */
 const STOPPED_DELAY_MS = 10_000
 /** Fewer added retries in each unit of work do not multiply the traffic of a child. */
-const RETRIES_MIN = 0.5
+const MULTIPLYING_RETRIES_MIN = 0.5
 const CALLERS_MAX = 8
 const AT_CALLER: Partial<Record<Effect, (work: { caller: string }) => Fault>> = {
   failing: faults.childFailing,
@@ -88,7 +90,7 @@ export function statedFaults(
   Finding,
   'cases' | 'causes' | 'delayMs' | 'effects' | 'explainsCases' | 'explainsMs' | 'parts'
 > {
-  // The finding about all failures of the work has its links.
+  // The own part neither explains other work nor has a cause. The whole keeps those links.
   if (degradation.isOwnPart) return {}
   const { kind } = degradation.series
   const delayMs = delayMsOf(degradation)
@@ -126,10 +128,7 @@ export function statedFaults(
     ],
     parts: [
       ...steps.map(({ edge: _, ...step }) => step),
-      // If no child turns out to have half of the added time, the two findings are one problem.
-      ...(context.isDivided && degradation.symptom === 'time'
-        ? [part('own time', faults.delayedByItself(degradation.series), 1)]
-        : []),
+      ...(context.isDivided ? toOwnTime(degradation, hasChild && !context.expectsFinding) : []),
       ...((kind === 'dependency' ? isOfAskers(degradation, steps) : !hasChild)
         ? besideOtherWork(degradation, context)
         : []),
@@ -140,6 +139,16 @@ export function statedFaults(
     ...(kind === 'storage' && explains),
     ...(degradation.symptom === 'loads' && { explainsCases: missesOf(degradation) }),
   }
+}
+
+/**
+ * The whole time joins the own time if no child's finding explains it, as when that began later.
+ * @param isOrigin Whether only this finding can state the larger fault, such as a slow link.
+ */
+function toOwnTime({ series, symptom }: Degradation, isOrigin: boolean) {
+  return symptom === 'time' && !isOrigin
+    ? [part('own time', faults.delayedByItself(series), 1)]
+    : []
 }
 
 /** A request waits only for the rest of a blocking command, so the command can be longer. */
@@ -228,7 +237,7 @@ function when(condition: boolean, ...links: Fault[]): Fault[] {
 function asWork(degradation: Degradation, context: FaultContext): Links {
   const { clusterId, isDivided, isOwnDatabase, nodes, similarTopic } = context
   const { series, symptom } = degradation
-  // The harm of the callers must follow the larger part of the time.
+  // The callers are linked to the whole time instead, which leads on to the larger cause.
   if (isDivided && symptom === 'own_time')
     return { causes: [faults.delayedByItself(series)], effects: [] }
   const effect = effectOf(degradation)
@@ -300,8 +309,14 @@ function asSender(degradation: Degradation, { nodes }: FaultContext): Links {
   const rate = books && rateOf(books, series.operation)
   const isRetried = symptom === 'abandoned' && !!rate && rate.now > GROWTH_MIN * rate.before
   const flooded = floodedChildOf(degradation)?.line
+  const usual = isRetried && series.kind === 'route' ? (books?.before.lines ?? []) : []
+  const children = usual
+    .filter(({ line }) => line.isChild)
+    .sort((a, b) => b.sums.count - a.sums.count)
   const causes = [
-    ...when(isRetried && series.kind === 'route', ...nodes.map(faults.orphansAt)),
+    ...children
+      .slice(0, CALLERS_MAX)
+      .flatMap(({ line }) => nodes.map((id) => faults.orphansAt(id, line))),
     ...(flooded?.kind === 'call' ? [faults.callsTraced('failing', flooded.name)] : []),
   ]
   return { causes, effects: [] }
@@ -342,7 +357,7 @@ function outputOf(degradation: Degradation): Fault[] {
       symptom === 'surged' ||
         rate.now > 2 * rate.before ||
         repeats ||
-        (isOfRetries && growthOf(retries) >= RETRIES_MIN),
+        (isOfRetries && growthOf(retries) >= MULTIPLYING_RETRIES_MIN),
       faults.output('surged', work),
     ),
   ]

@@ -305,7 +305,7 @@ function mayBeOverloaded(one: Degradation, books: Books, terms: readonly TimeTer
   const { now, usual = rate.before } = one.surge ?? { now: rate.now }
   if (ms === undefined || now >= FLOOD_FACTOR * usual) return true
   if (((scope && delayMsOf(one)) ?? growthOf(ms)) < NOTICEABLE_MS) return true
-  // What the other callers or nodes do not wait for cannot be filled by their requests.
+  // If only one caller or node waits, the others do not share that server, and do not count.
   const inScope = scope && affectedPerSecond && per(affectedPerSecond * operations, affected)
   return ((inScope || rate.now) * ms.before) / 1000 >= BUSY_SERVERS_MIN
 }

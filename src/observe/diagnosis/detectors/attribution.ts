@@ -64,6 +64,9 @@ const CLEARER_FACTOR = 1.1
 const SHOWN_INTERVALS = 6
 const SEEN_INTERVALS = 4
 const PROMPT_MS = 500
+/** `fetch` reports the faults of the network as a `TypeError` too. */
+const PROGRAMMING_ERROR =
+  /\b(?:Assertion|Range|Reference|Syntax|Type)Error\b(?!: (?:fetch failed|terminated))/
 const SENDERS_FIRST = [...new Set(['program', 'caller', ...SCOPE_LABELS] as const)]
 
 export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation): Degradation {
@@ -122,7 +125,7 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
     overallShare: shareOf(count(measured.slice(-SHOWN_INTERVALS).flatMap((one) => one.rows))),
     error: error?.example,
     hasOtherErrors: error?.hasOthers,
-    nextError: error?.next,
+    programmingError: error?.ofProgram,
     isConsumerSilent: error?.fingerprint === CONSUMER_SILENT,
     reason: measure.name === 'loads' ? commonestReason(shown) : undefined,
     isStreak: deviation.isStreak,
@@ -332,7 +335,7 @@ interface CommonestError {
   readonly fingerprint: string
   readonly example: string
   readonly hasOthers: boolean
-  readonly next: Degradation['nextError']
+  readonly ofProgram: Degradation['programmingError']
 }
 
 function commonestError(rows: readonly JudgedRow[], measure: Measure): CommonestError | undefined {
@@ -344,10 +347,12 @@ function commonestError(rows: readonly JudgedRow[], measure: Measure): Commonest
   const [fingerprint, { count, example }] = commonest
   // A fingerprint keeps numbers that look like status codes, but one that never repeats is an id.
   const kindOf = (text: string) => (count > 1 ? text : text.replace(/\d+/g, '?'))
-  const [, other] = others.find(([one]) => kindOf(one) !== kindOf(fingerprint)) ?? []
-  const all = others.reduce((sum, [, one]) => sum + one.count, count)
-  const next = other && { example: other.example, share: other.count / all }
-  return { fingerprint, example, hasOthers: next !== undefined, next }
+  const hasOthers = others.some(([other]) => kindOf(other) !== kindOf(fingerprint))
+  const all = [commonest, ...others].map(([, one]) => one)
+  const bug = all.find((one) => PROGRAMMING_ERROR.test(one.example))
+  const total = all.reduce((sum, one) => sum + one.count, 0)
+  const ofProgram = bug && { example: bug.example, share: bug.count / total }
+  return { fingerprint, example, hasOthers, ofProgram }
 }
 
 function commonestReason(rows: readonly JudgedRow[]): string | undefined {

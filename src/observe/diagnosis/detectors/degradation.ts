@@ -104,8 +104,10 @@ export interface Degradation {
   /** The most frequent error of the affected operations. */
   readonly error?: string | undefined
   readonly hasOtherErrors?: boolean | undefined
-  /** The most frequent of the other errors, and its part of all errors. */
-  readonly nextError?: { readonly example: string; readonly share: number } | undefined
+  /**
+   * The most frequent error that shows a bug, such as a `TypeError`, and its part of all errors.
+   */
+  readonly programmingError?: { readonly example: string; readonly share: number } | undefined
   /** Whether it has only the failures that the children of the work do not explain. */
   readonly isOwnPart?: boolean
   /** Whether that error is a delivery without an answer, as when the consumer has crashed. */
@@ -159,6 +161,21 @@ const EFFECTS: Readonly<Record<Symptom, Effect>> = {
 
 export function effectOf({ symptom }: Degradation): Effect {
   return EFFECTS[symptom]
+}
+
+/** Returns the work's own part of a slowdown or of failures for the whole, and the reverse. */
+export function siblingOf(
+  one: Degradation,
+  alike: readonly Degradation[],
+): Degradation | undefined {
+  const isPart = ({ isOwnPart, symptom }: Degradation) =>
+    isOwnPart === true || symptom === 'own_time'
+  return alike.find(
+    (other) =>
+      other.series.operation === one.series.operation &&
+      effectOf(other) === effectOf(one) &&
+      isPart(other) !== isPart(one),
+  )
 }
 
 /** A route refuses requests on purpose, so that is neither a failure nor a result of slowness. */

@@ -10,6 +10,7 @@ import {
 } from '../../../../test/support/judge-bench.ts'
 import { type Finding, faults } from '../../../core/telemetry/index.ts'
 import type { WorkCell, WorkRow } from '../../../core/wire/index.ts'
+import { findingsAbout } from '../causes/degradation-findings.ts'
 
 function ruled(fields: Partial<Finding>): Finding {
   const texts = { node: '', subject: '', summary: '', remedy: '', command: '' }
@@ -168,6 +169,36 @@ describe('a cause', () => {
       ['the delay is small', rows(60, 800)],
     ])('unless %s', (_, now) => {
       expect(summariesOf(now)).toEqual([ofChild])
+    })
+
+    it('also if the larger fault has no finding of its own', () => {
+      const loop = row('dependency', 'db.test', timed(1_200, 40), { caller: 'call:quote' })
+      const summaries = summariesOf([rows(310, 800)[0] as WorkRow, loop])
+      expect(summaries).toContainEqual(expect.stringContaining('outside nested calls'))
+      expect(summaries).toContainEqual(expect.stringContaining('more requests to db.test'))
+    })
+
+    it('unless much less work gets done, as behind a saturated limit', () => {
+      const bench = afterHealthyMinute([...rows(10, 40), ...rows(10, 40)])
+      expect(bench.run(9, rows(310, 800))).toEqual([ofChild])
+    })
+
+    it.each([
+      ['the code', rows(310, 40), rows(310, 40)],
+      ['the child', rows(10, 800), rows(310, 40)],
+    ])('and the slow code keeps its problem if %s was slow first', (_, first, last) => {
+      const bench = afterHealthyMinute(rows(10, 40))
+      const places = [first, rows(310, 800), last].flatMap((now) => {
+        for (let interval = 0; interval < 7; interval++) {
+          bench.names = { ...bench.names, earlier: findingsAbout(bench.found, bench.names) }
+          bench.run(1, now)
+        }
+        return bench
+          .roots()
+          .flatMap(({ finding }) => (finding.subject === 'quote' ? finding.place : []))
+      })
+      expect(places.length).toBeGreaterThan(1)
+      expect(new Set(places).size).toBe(1)
     })
 
     it('unless the delay may be the pause before a retry', () => {

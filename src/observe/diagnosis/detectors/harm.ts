@@ -10,7 +10,13 @@ import {
 import { isRefusedInstead, rateOf, refusalsIn, stagesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, growthOf, RETRIES_MIN } from '../accounts/time.ts'
-import { affectedValues, type Degradation, effectOf, isRouteRefusal } from './degradation.ts'
+import {
+  affectedValues,
+  type Degradation,
+  effectOf,
+  isRouteRefusal,
+  siblingOf,
+} from './degradation.ts'
 import { isInLongStep } from './long-steps.ts'
 import { isReconnecting } from './slices.ts'
 
@@ -56,6 +62,7 @@ const ONE_USER_RATE = 5
 /** A warning lasts down to this part of its limit, so that it does not end and begin by turns. */
 const LASTING_PART = 0.7
 const NEARLY_ALL = 0.9
+const UNSATURATED_PART = 0.6
 
 /** @param alike All degradations of the same subject. */
 export function harmOf(degradation: Degradation, alike: readonly Degradation[]): Harm {
@@ -77,26 +84,22 @@ export function harmOf(degradation: Degradation, alike: readonly Degradation[]):
   // One problem stands for all waits of a subject, and names the largest.
   if (operation === OPEN_WORK && alike.some((one) => openAmount(one) > openAmount(degradation)))
     return 'none'
-  if (symptom === 'own_time' && isBesideTime(degradation, alike) && !isSecondDelay(degradation))
+  if (symptom === 'own_time' && siblingOf(degradation, alike) && !isSecondDelay(degradation))
     return 'none'
   if (degradation.isMinor || isRetriedStreak(degradation)) return 'minor'
   return isInLongStep(degradation) ? 'info' : harmOfSymptom(degradation)
 }
 
-/** Whether the own time and the whole time of one operation have both grown. */
-export function isBesideTime(one: Degradation, alike: readonly Degradation[]): boolean {
-  const same = alike.filter(({ series }) => series.operation === one.series.operation)
-  const symptoms = new Set(same.map(({ symptom }) => symptom))
-  return effectOf(one) === 'slow' && symptoms.has('time') && symptoms.has('own_time')
-}
-
 /**
  * Whether a rise of the own time is independent of a slow child. That child also causes pauses
- * before retries, and waits for limits that are not measured. Some operations escape such a wait.
+ * before retries, and waits for limits that are not measured. Some operations find such a limit
+ * free, unless it is saturated, and then less work gets done.
  */
 function isSecondDelay(degradation: Degradation): boolean {
   const { affected, books, operations, series } = degradation
   if (books === undefined || affected < NEARLY_ALL * operations) return false
+  const rate = rateOf(books, series.operation)
+  if (rate.now < UNSATURATED_PART * rate.before) return false
   const terms = accountOfTime(books, series.operation)?.terms ?? []
   const mayRetry = terms.some((one) => one.is === 'child' && growthOf(one.failures) >= RETRIES_MIN)
   return !mayRetry && (delayMsOf(degradation) ?? 0) >= NOTICEABLE_MS

@@ -87,7 +87,7 @@ const SESSION_INTERVALS = 360
 /** Symptoms that begin within this time of each other come of one fault. */
 const SAME_ONSET_SECONDS = 3 * WORK_INTERVAL_SECONDS
 const NONE: readonly never[] = []
-/** The measures that are reported, frozen and accepted as a part of another. */
+/** The measures that are frozen with another, and accepted with it unless they are found apart. */
 const COMPANIONS: Partial<Record<Symptom, readonly Symptom[]>> = {
   time: ['own_time'],
   age: ['amount', 'turnover'],
@@ -217,11 +217,12 @@ export class SeriesWatch {
     const outlier = this.#outliers.find(({ measure }) => measure.name === symptom)
     const differences = [found, ...(outlier ? [{ symptom, scope: outlier.scope }] : [])]
     this.#accepted = [...this.#accepted, ...differences.map(differenceOf)].slice(-ACCEPTED_MAX)
+    const companions = COMPANIONS[symptom]?.filter((one) => !this.#open.has(one))
     for (const { detectors, traffic } of this.#sliced.slices) {
       if (traffic.deviation?.direction === symptom) traffic.accept()
       for (const detector of detectors) {
         const { name } = detector.measure
-        if (name === symptom || COMPANIONS[symptom]?.includes(name)) detector.accept()
+        if (name === symptom || companions?.includes(name)) detector.accept()
       }
     }
     this.#open.delete(symptom)

@@ -12,8 +12,10 @@ import { findingId } from './problem-id.ts'
 interface Explanation {
   /** When the cause was last at work, in Unix seconds. */
   readonly at: number
-  /** Set if the cause only acts for moments, as a stall does. It has fitted until `fittedAt`. */
-  readonly intermittent?: { readonly id: string; readonly fittedAt: number }
+  /** The finding id of the cause, if that only acts for moments, as a stall does. */
+  readonly intermittent?: string
+  /** When the finding was first seen without that cause. */
+  aloneAt?: number
 }
 
 /**
@@ -55,8 +57,9 @@ export class Aftermath {
 
   /** @param finding A finding that no other explains at present. */
   includes(finding: Finding, now: number): boolean {
-    const { at = Number.NEGATIVE_INFINITY, intermittent } =
-      this.#explanations.get(findingId(finding)) ?? {}
+    const known = this.#explanations.get(findingId(finding))
+    if (known !== undefined) known.aloneAt ??= now
+    const { aloneAt = now, at = Number.NEGATIVE_INFINITY, intermittent = '' } = known ?? {}
     // A state such as a full pool needs a moment to recover, and a reading lasts for its interval.
     const readSeconds = finding.code === 'limit_near' ? WORK_INTERVAL_SECONDS : 0
     if (vagueness(finding) === 0) return now <= at + AFTERMATH_SECONDS + readSeconds
@@ -66,9 +69,8 @@ export class Aftermath {
     if (!isDegradation(finding)) return lastAt <= endedAt + AFTERMATH_SECONDS
     // The supposed cause is still known, but newer measurements no longer fit it.
     const isRefuted =
-      intermittent !== undefined &&
-      this.#intermittent.has(intermittent.id) &&
-      now - intermittent.fittedAt > JUDGES_APART_SECONDS &&
+      this.#intermittent.has(intermittent) &&
+      now - aloneAt >= JUDGES_APART_SECONDS &&
       now - lastAt <= WORK_INTERVAL_SECONDS
     // A degradation is dated by the end of the interval in which it was measured.
     return !isRefuted && lastAt <= endedAt + AFTERMATH_SECONDS + WORK_INTERVAL_SECONDS
@@ -80,5 +82,5 @@ function explanation(cause: Finding, effect: Finding, now: number): Explanation 
   const { acted = [] } = cause
   if (acted.length === 0 || !isDegradation(effect)) return { at: now }
   const at = Math.min(now, Math.max(...acted.map(({ until }) => until)))
-  return { at, intermittent: { id: findingId(cause), fittedAt: now } }
+  return { at, intermittent: findingId(cause) }
 }

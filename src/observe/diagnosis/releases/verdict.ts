@@ -115,7 +115,10 @@ export async function judgeRelease(
     ...rejected.map(({ finding }) => finding),
   ]
   const open = warnings.find(
-    ({ blame, degradation }) => blame === 'undecided' || isUnconfirmed(degradation),
+    ({ blame, degradation, finding }) =>
+      blame === 'undecided' ||
+      isUnconfirmed(degradation) ||
+      (blame === 'release' && finding.isHeld),
   )
   const suspected =
     open?.degradation.series ??

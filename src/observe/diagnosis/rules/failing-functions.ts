@@ -91,7 +91,10 @@ function failuresPerSecond({ failed, last_at, since }: FailureFacts): number {
   return casesPerSecond(failed, last_at - since)
 }
 
-/** A report from the first seconds of a fault may be compared with a later one of the caller. */
+/**
+ * Returns undefined, which sets no limit, for a report from the first seconds of a fault. The
+ * report of the caller may be some seconds newer, and would then seem to have many more failures.
+ */
 function explainedPerSecond(
   { wall_clock: now }: NodeFacts,
   failing: FailureFacts,

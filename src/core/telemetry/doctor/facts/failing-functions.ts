@@ -31,8 +31,8 @@ const STILL_FAILING_SHARE = 0.35
 const UNLUCKY_SHARE = 0.1
 const CERTAIN_FAILURES = 15
 /**
- * The failures of a function that used to work are new, however few they are. Its report must last
- * until the detectors have found them.
+ * The failures of a function that used to work are a fault even at this low ratio. With a higher
+ * one, its report could end before the detectors have found them.
  */
 const NEWLY_FAILING_SHARE = 0.1
 const USED_TO_WORK_CALLS = 20
