@@ -87,6 +87,15 @@ describe.each<[string, Case[]]>([
         }),
         [],
       ],
+      [
+        'a rise that fills the server of one caller',
+        degraded('dependency:db', 'time', {
+          before: { '': took(100, 50) },
+          now: { '': took(300, 200) },
+          scope: { label: 'caller', value: 'call:f' },
+        }),
+        ['arrivals → traffic-surged: dependency:db 1 upward'],
+      ],
       ...[0.8, 1].map(
         (overallShare): Case => [
           `failures of a child, only if few of the slow ${overallShare} succeed`,

@@ -18,6 +18,14 @@ const explained = (...findings: readonly Finding[]) =>
       .join(' > '),
   )
 
+it('keeps the acknowledgement of either report, and the machine of a fault', () => {
+  const acknowledged = { at: 100, by: 'operator' }
+  const reports = [finding('full', { machine: 'm1' }), finding('full', { acknowledged })]
+  const roots = rootCauses(reports)
+  expect(roots).toMatchObject([{ finding: { acknowledged } }])
+  expect(roots.map(listed)).toMatchObject([{ machine: 'm1' }])
+})
+
 describe('a fault explains another one', () => {
   it('only if both name the same fact', () => {
     const gone = finding('gone', { causes: [faults.nodeUnavailable('b')] })

@@ -11,6 +11,7 @@ import {
 import { faultText } from '../../../core/telemetry/index.ts'
 import { UNKNOWN_QUEUE_TEXT } from '../../../core/wire/index.ts'
 import type { Degradation } from '../detectors/degradation.ts'
+import { casesOf } from './affected-cases.ts'
 import { type FaultContext, statedFaults } from './stated-faults.ts'
 import { stepsOf } from './steps.ts'
 
@@ -224,6 +225,11 @@ it.each<[string, Degradation, string, Partial<FaultContext>?]>([
     'broken connections',
     degraded('connection:web', 'failures'),
     'failed: connection:web, unsteady:web ← consumer-lost:web, turned-away:web',
+  ],
+  [
+    'refused work on a connection',
+    degraded('connection:web', 'refused'),
+    'failed: connection:web, work-refused:web ←',
   ],
   [
     'reconnections',
@@ -604,4 +610,9 @@ it.each<[Degradation, string[]]>([
   [degraded('dependency:db', 'time'), []],
 ])('case %#: takes a step to its nodes only if these can be at fault', (degradation, steps) => {
   expect(stated(degradation, { nodes: ['m', 'n'] }).parts?.map(stepText)).toEqual(steps)
+})
+
+it('takes the deliveries to a silent consumer for timeouts, whatever their error', () => {
+  const silent = degraded('message:q handle', 'failures', { error: 'gone', isConsumerSilent: true })
+  expect(casesOf(silent).ending).toBe('timeout')
 })
