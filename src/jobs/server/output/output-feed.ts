@@ -32,6 +32,11 @@ export class OutputFeed {
   #job: Pick<JobReport, 'attempts' | 'error' | 'state'> | undefined
   /** Whether the job or its marks may have changed since they were read. */
   #isStale = true
+  /**
+   * Whether the job has been watched since it was read, and has not changed. The number of its
+   * attempt alone does not show that, because it begins at 1 again after a suspension.
+   */
+  #isUnchanged = false
   #refreshing: Promise<void> | undefined
   #turn: Promise<unknown> = Promise.resolve()
   /** The storage is believed to have no chunk beyond this offset. */
@@ -190,17 +195,19 @@ export class OutputFeed {
 
   async #refresh(): Promise<void> {
     const { queue, stored } = this
+    const wasRunning = this.#isUnchanged && this.isRunning
+    this.#isUnchanged = this.hasReaders
     try {
       const [{ attempts, error, state }] = (await queue.jobs.reports([this.id])) as [JobReport]
       // The parts of such a job may not all have arrived.
       const mayBeMoving = ['waiting', 'unknown'].includes(state) && this.#access.isMerging(queue)
-      const isSameAttempt =
-        state === 'running' && this.isRunning && attempts === this.#job?.attempts
+      const isSameAttempt = wasRunning && state === 'running' && attempts === this.#job?.attempts
       if (!mayBeMoving) await stored.load()
       if (!mayBeMoving && !isSameAttempt) await stored.settle()
       this.#job = mayBeMoving ? undefined : { attempts, error, state }
     } catch (error) {
       this.#isStale = true
+      this.#isUnchanged = false
       throw error
     } finally {
       this.#refreshing = undefined
@@ -216,6 +223,7 @@ export class OutputFeed {
 
   #jobChanged(): void {
     this.#isStale = true
+    this.#isUnchanged = false
     this.#wake()
   }
 

@@ -116,6 +116,23 @@ export const RARE_SEQUENCES: readonly JobSequence[] = [
       submit('a', []),
     ],
   },
+  // A reader misses a suspension, after which the attempts are counted from 1 again.
+  {
+    rules,
+    operations: [
+      submit('a', []),
+      { kind: 'receive', consumer: 'ada', max: 1 },
+      { kind: 'write output', delivery: 0 },
+      { kind: 'read output', job: 0 },
+      {
+        kind: 'one after another',
+        delivery: 0,
+        requests: [{ kind: 'suspend', behind: 0, seconds: -1 }],
+      },
+      { kind: 'receive', consumer: 'ada', max: 1 },
+      { kind: 'read output', job: 0 },
+    ],
+  },
   // The output from before a suspension is discarded, also if the job completes before it is read.
   {
     rules,
