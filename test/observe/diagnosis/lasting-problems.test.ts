@@ -75,3 +75,34 @@ it('keeps the chain of hanging consumers when their problem becomes critical', a
   const first = seen.findIndex((one) => one.endsWith('with a chain'))
   expect(seen.slice(first).filter((one) => one.includes('without'))).toEqual([])
 })
+
+it('keeps listing the problems that a node has judged while a deploy replaces it', async () => {
+  const { fabric, load, node, problemsAfter } = await application(3)
+  const names = [...'abcdefgh']
+  let calls = 0
+  let isBroken = false
+  for (const name of names)
+    node.register(name, () => {
+      if (isBroken && Math.floor(calls++ / names.length) % 5 === 0) throw new Error(`no ${name}`)
+    })
+  load(250, () => Promise.allSettled(names.map((name) => node.call(name))))
+  await problemsAfter(80)
+  isBroken = true
+  await problemsAfter(60)
+  const counts = new Set<number>()
+  async function watch(seconds: number) {
+    for (let second = 0; second < seconds; second++)
+      counts.add((await problemsAfter(1)).filter(({ code }) => code === 'work_failing').length)
+  }
+  for (const index of [1, 2]) {
+    await fabric.stop(index)
+    await watch(13)
+    await fabric.start(index)
+    await watch(13)
+  }
+  expect([...counts]).toEqual([names.length])
+
+  await fabric.stop(1)
+  isBroken = false
+  expect(await problemsAfter(60)).toEqual([])
+})

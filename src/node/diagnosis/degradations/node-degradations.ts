@@ -91,6 +91,8 @@ export class NodeDegradations {
   #backedUpAt = 0
   #shortages: readonly Finding[] = []
   #degradations: ReadonlyMap<Finding, Degradation> = new Map()
+  /** The findings about subjects that another node has just taken over, and may not have judged. */
+  #handedOver: readonly Finding[] = []
   /** The error that ended the previous process. */
   crash: ProcessCrash | undefined
   #problems: ProblemList | undefined
@@ -131,7 +133,7 @@ export class NodeDegradations {
   findings(): readonly Finding[] {
     const { host, nodeId } = this.#running
     const crashes = findingsOfCrash(this.crash, nodeId, host.env.clock.wall())
-    return [...this.#shortages, ...this.#degradations.keys(), ...crashes]
+    return [...this.#shortages, ...this.#degradations.keys(), ...this.#handedOver, ...crashes]
   }
 
   /** Returns the judge to take the problems from, or undefined if this node is a judge. */
@@ -311,7 +313,10 @@ export class NodeDegradations {
         isSettled && !isJudgedLocally(subject) && this.#handovers.owns(judges, subject),
       judges: judges.size,
     })
-    const hadFindings = this.#degradations.size > 0
+    const hadFindings = this.#degradations.size + this.#handedOver.length > 0
+    this.#handedOver = [...this.#degradations].flatMap(([finding, { series }]) =>
+      this.#handovers.owns(judges, series) ? [] : finding,
+    )
     this.#degradations = findingsAbout(found, {
       clusterId: host.settings.clusterId,
       nodeId,

@@ -6,8 +6,8 @@
 import type { Catalog } from '../../../cluster/fabric/index.ts'
 import type { Clock, Random } from '../../../core/base/index.ts'
 import { type CallNode, ownCall, ownCaller } from '../../../core/rpc/index.ts'
-import { aged, type Finding } from '../../../core/telemetry/index.ts'
-import { PROBLEMS_FUNCTION, RawJson } from '../../../core/wire/index.ts'
+import { aged, type Finding, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import { isDegradation, PROBLEMS_FUNCTION, RawJson } from '../../../core/wire/index.ts'
 import { findingId } from '../../../observe/diagnosis/index.ts'
 import type { CaseSupplier } from './case-exchange.ts'
 import type { HeardAnswer } from './last-words.ts'
@@ -17,7 +17,7 @@ export interface OtherNodesDeps {
   readonly clock: Clock
   readonly random: Random
   readonly clusterId: string
-  readonly catalog: Pick<Catalog, 'functionsNamed'>
+  readonly catalog: Pick<Catalog, 'functionsNamed' | 'reportOf'>
   readonly callNode: CallNode
   /** Returns the nodes that may have findings, most important first. */
   sources(): readonly string[]
@@ -26,18 +26,27 @@ export interface OtherNodesDeps {
 
 interface KnownAnswer extends HeardAnswer {
   readonly state: string
+  /** Identifies the process that has answered, unless it had sent no report yet. */
+  readonly epoch: number | undefined
 }
 
 const ASKED_MAX = 256
 const ASKED_AT_ONCE = 8
 const ANSWER_MS = 2_000
 const LAST_ANSWERS_MAX = 500
+/** Within this time, the successors of a judge have judged an interval and have been asked. */
+const SUCCESSION_SECONDS = WORK_INTERVAL_SECONDS + 5
 
 export class OtherNodes {
   readonly #deps: OtherNodesDeps
   readonly #answers = new Map<string, KnownAnswer>()
   /** The last answer of each node that was queried, with the most recent at the end. */
   readonly #lastAnswers = new Map<string, HeardAnswer>()
+  /**
+   * What the detectors of ended processes had found. It stands until their successors have judged,
+   * or else each deploy would end problems and page for them again.
+   */
+  #ofFormerJudges: readonly (HeardAnswer & { readonly until: number })[] = []
   /** The nodes of this cluster whose last answer has asked for cases. */
   readonly #collectors = new Set<string>()
   readonly #stopping = new AbortController()
@@ -66,7 +75,8 @@ export class OtherNodes {
    */
   findings(): Finding[] {
     const now = this.#deps.clock.wall()
-    return [...this.#answers.values()].flatMap(({ at, findings }) =>
+    this.#ofFormerJudges = this.#ofFormerJudges.filter(({ until }) => now < until)
+    return [...this.#answers.values(), ...this.#ofFormerJudges].flatMap(({ at, findings }) =>
       findings.map((one) => inWordsOfNow(one, now - at)),
     )
   }
@@ -86,6 +96,7 @@ export class OtherNodes {
 
   /** Queries the sources, and resolves with whether any has new findings. It never rejects. */
   async ask(): Promise<boolean> {
+    this.#retireEndedProcesses()
     const sources = new Set(this.#deps.sources().slice(0, ASKED_MAX))
     for (const known of [this.#answers, this.#collectors])
       for (const nodeId of known.keys()) if (!sources.has(nodeId)) known.delete(nodeId)
@@ -108,6 +119,17 @@ export class OtherNodes {
     this.#stopping.abort(new Error('the node is stopping'))
   }
 
+  #retireEndedProcesses(): void {
+    const { catalog, clock } = this.#deps
+    for (const [nodeId, { at, epoch, findings }] of this.#answers) {
+      if (epoch === undefined || catalog.reportOf(nodeId)?.epoch === epoch) continue
+      this.#answers.delete(nodeId)
+      const until = clock.wall() + SUCCESSION_SECONDS
+      const kept = { at, until, findings: findings.filter(isDegradation) }
+      this.#ofFormerJudges = [...this.#ofFormerJudges, kept]
+    }
+  }
+
   async #askOne(nodeId: string): Promise<boolean> {
     const known = this.#answers.get(nodeId)
     const answer = await this.#poll(nodeId, known?.state)
@@ -122,7 +144,8 @@ export class OtherNodes {
     last.set(nodeId, heard)
     if (last.size > LAST_ANSWERS_MAX) last.delete(last.keys().next().value as string)
     if (answer.findings === undefined) return false
-    this.#answers.set(nodeId, { ...heard, state: answer.state })
+    const epoch = this.#deps.catalog.reportOf(nodeId)?.epoch
+    this.#answers.set(nodeId, { ...heard, epoch, state: answer.state })
     return true
   }
 
