@@ -256,36 +256,33 @@ export class NodeCalls {
     const waits = cmds.flatMap(({ name: command, waitFor }) =>
       waitFor === undefined ? [] : { command, waitFor },
     )
-    if (waits.length === 0 && id === undefined) {
-      const [{ args = [], fun = '', kwargs, name = '' } = {}, second] = cmds
-      const scope = currentScope()
-      const { frame, traceKey } = nested(
-        text,
-        scope?.site?.label,
-        trace,
-        second ? undefined : this.#env,
-      )
-      const ask = () => this.#link.ask<T>(u, frame, kind, timeoutMs, signal, fun, traceKey)
-      // The time of several commands is not that of one edge.
-      if (second || !scope) return inCurrentScope(fun, u, ask)
-      return asCall(this.#outgoing({ kwargs, signal }, fun, args), u, async (end) => {
-        const answer = await ask()
-        const results = kind === 'full' ? Object(answer).results : answer
-        end?.answered(results?.[name], scope.now())
-        return answer
-      })
+    const scope = currentScope()
+    const request = { u, kind, timeoutMs, signal }
+    const following = { id, timeoutMs, isOwnLimit: hasOwnLimit(options), waits }
+    if (waits.length > 0) {
+      const frame = withTraceKey(followedFrame(text, following), scope?.traceKey)
+      const traceKey = scope?.traceKey ?? traceIdIn(trace?.traceparent)
+      return this.#followed.run({ ...request, text: frame, traceKey, plainText: undefined })
     }
-    const outer = currentScope()?.traceKey
-    const frame = followedFrame(text, { id, timeoutMs, isOwnLimit: hasOwnLimit(options), waits })
-    const followed = {
-      u,
-      text: withTraceKey(frame, outer),
-      kind,
-      timeoutMs,
-      signal,
-      traceKey: outer ?? traceIdIn(trace?.traceparent),
-    }
-    return this.#followed.run({ ...followed, plainText: waits.length > 0 ? undefined : text })
+    const [{ args = [], fun = '', kwargs, name = '' } = {}, second] = cmds
+    const { frame, traceKey } = nested(
+      id === undefined ? text : followedFrame(text, following),
+      scope?.site?.label,
+      trace,
+      second ? undefined : this.#env,
+    )
+    const ask = () =>
+      id === undefined
+        ? this.#link.ask<T>(u, frame, kind, timeoutMs, signal, fun, traceKey)
+        : this.#followed.run<T>({ ...request, text: frame, traceKey, plainText: text })
+    // The time of several commands is not that of one edge.
+    if (second || !scope) return inCurrentScope(fun, u, ask)
+    return asCall(this.#outgoing({ kwargs, signal }, fun, args), u, async (end) => {
+      const answer = await ask()
+      const results = kind === 'full' ? Object(answer).results : answer
+      end?.answered(results?.[name], scope.now())
+      return answer
+    })
   }
 }
 

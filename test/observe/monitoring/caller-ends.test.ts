@@ -122,9 +122,10 @@ describe("the caller's end of a call", () => {
       await client.call('price', {})
       await client.request([{ name: 'a', fun: 'price', args: [{}] }])
       await client.requestFull([{ name: 'b', fun: 'price', args: [{}] }])
+      await client.request([{ name: 'c', fun: 'price', args: [{}] }], { id: 'order-1' })
     })
     const ends = await endsOf(world)
-    expect(ends).toMatchObject([{ name: 'price', callee: 'n1', count: 3 }])
+    expect(ends).toMatchObject([{ name: 'price', callee: 'n1', count: 4 }])
     expect(Object.keys(ends[0]?.shapes ?? {})).toEqual([shapeOf(1)])
   })
 
