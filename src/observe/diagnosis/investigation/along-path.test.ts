@@ -69,6 +69,14 @@ it.each([1_000, 100])('follows the path of the problem, with %i earlier orders',
   expect(chain[1]?.summary).toContain('failed requests to inventory at inventory:80.')
 })
 
+it('leads along the path to a problem that is not about any work', async () => {
+  const path = [CHECKOUT, ORDERS, RESERVE]
+  const crash = { ...problem, code: 'peer_vanished', summary: 'It is down.', work: undefined, path }
+  const found = await investigator(1_000).ofProblem(crash)
+  expect(found).toMatchObject({ verdict: 'finding', summary: 'It is down.' })
+  expect(found.chain.map(({ work }) => work)).toMatchObject(path)
+})
+
 it('does not take the error of an inner route for what users get', async () => {
   const { summary } = await investigator(1_000).ofWork(ORDERS, ONSET)
   expect(summary).toContain('Its callers get: HTTP 500.')

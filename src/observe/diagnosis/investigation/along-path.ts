@@ -4,7 +4,13 @@
  * and the account of an address mixes all routes behind it.
  */
 import { callerLabel, identityOf } from '../../../core/base/index.ts'
-import { hasServices, type PathStep, type Problem, WORK_KINDS } from '../../../core/wire/index.ts'
+import {
+  hasServices,
+  type PathStep,
+  type Problem,
+  WORK_KINDS,
+  type WorkSubject,
+} from '../../../core/wire/index.ts'
 import type { Comparison, Lead, Link } from '../accounts/comparison.ts'
 import { effectsOn } from '../accounts/effects.ts'
 import { linkOf } from '../accounts/links.ts'
@@ -24,9 +30,7 @@ export function chainOfProblem(comparison: Comparison, problem: Problem, lead: L
       (row) => row.labels.via === lead.work.name && callerLabel(row) === callerLabel(step),
     )
   const end = path.findIndex((step) => has(own, step) || isBehindOwn(step))
-  const above = (end < 0 ? path : path.slice(0, end)).flatMap(
-    (step) => linkAt(comparison, problem, step) ?? [],
-  )
+  const above = linksAlong(comparison, problem, end < 0 ? path : path.slice(0, end))
   const isOnPath =
     above.every(({ work }) => has(found, work)) && has(found.slice(0, 1), above[0]?.work)
   const chain = isOnPath ? found : [...above, ...own]
@@ -37,14 +41,32 @@ export function chainOfProblem(comparison: Comparison, problem: Problem, lead: L
   )
 }
 
+/** Returns the work at which the path begins, if that passes several services. */
+export function entryOf({ path = [] }: Problem): WorkSubject | undefined {
+  return hasServices(path) ? subjectAt(path[0] as PathStep) : undefined
+}
+
+/** Returns a link for each of these steps whose work has become worse. */
+export function linksAlong(
+  comparison: Comparison,
+  problem: Problem,
+  steps: readonly PathStep[],
+): Link[] {
+  return steps.flatMap((step) => linkAt(comparison, problem, step) ?? [])
+}
+
+function subjectAt(step: PathStep): WorkSubject | undefined {
+  const kind = WORK_KINDS.find((one) => one === step.kind)
+  return kind && identityOf({ ...step, kind })
+}
+
 function has(chain: readonly Link[], step: PathStep | undefined): boolean {
   return step !== undefined && chain.some(({ work }) => isSameWork(work, step))
 }
 
 function linkAt(comparison: Comparison, problem: Problem, step: PathStep): Link | undefined {
-  const kind = WORK_KINDS.find((one) => one === step.kind)
-  if (kind === undefined) return undefined
-  const subject = identityOf({ ...step, kind })
+  const subject = subjectAt(step)
+  if (subject === undefined) return undefined
   const isReported = problem.consequences.some(
     ({ work }) => work !== undefined && callerLabel(work) === callerLabel(subject),
   )

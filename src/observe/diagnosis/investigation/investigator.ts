@@ -21,7 +21,7 @@ import { stagesOf } from '../accounts/load.ts'
 import { growthOf } from '../accounts/time.ts'
 import { chainFrom } from '../causes/chain.ts'
 import { inAgreement } from './agreement.ts'
-import { chainOfProblem } from './along-path.ts'
+import { chainOfProblem, entryOf, linksAlong } from './along-path.ts'
 import { changeBefore } from './change.ts'
 import { accountOfRun } from './one-run.ts'
 import { findOnset } from './onset.ts'
@@ -85,7 +85,20 @@ export class Investigator {
         )
     }
     const changes = await this.#changesAround(onset.at)
-    return this.#document({ ...found, ...withChange(changes, namedIn(problem, changes)) })
+    return this.#document({
+      ...found,
+      ...(subject === undefined && (await this.#wayTo(problem))),
+      ...withChange(changes, namedIn(problem, changes)),
+    })
+  }
+
+  /** A lost process or a slow way has no account, so the chain has only the work that it harms. */
+  async #wayTo(problem: Problem): Promise<Partial<Facts>> {
+    const entry = entryOf(problem)
+    if (entry === undefined) return {}
+    const periods = await this.#periodsAround(entry, problem.since, problem.until ?? undefined)
+    const chain = linksAlong(await this.#compare(periods), problem, problem.path ?? [])
+    return { periods, chain }
   }
 
   /**
