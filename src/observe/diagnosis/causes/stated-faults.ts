@@ -22,6 +22,7 @@ import {
   workflowQueue,
 } from '../../../core/wire/index.ts'
 import { answerBehindFailures, answerBehindTime } from '../accounts/answers.ts'
+import type { Line } from '../accounts/entries.ts'
 import { GROWTH_MIN, rateOf, successesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import {
@@ -106,18 +107,17 @@ export function statedFaults(
     return { ...links, ...explains, delayMs, parts: delayMs === undefined ? [] : stalls, ...cases }
   }
   const loops = loopOf(degradation) !== undefined
+  const flooded = floodedChildOf(degradation)?.line
   const hasChild =
-    shareOfChild(steps) >= 0.5 ||
-    failsOnAnswer(degradation) ||
-    loops ||
-    floodedChildOf(degradation) !== undefined
+    shareOfChild(steps) >= 0.5 || failsOnAnswer(degradation) || loops || flooded !== undefined
   const links = [
     asWork(degradation, context),
     toRules(degradation, context, hasChild),
     atDoor(degradation),
     toCallers(degradation),
     ofSilentCallees(steps),
-    asSender(degradation, context),
+    ofOrphans(degradation, context),
+    asFlooder(flooded),
     ...(loops ? [asLoop(degradation)] : []),
   ]
   return {
@@ -303,22 +303,22 @@ function ofSilentCallees(steps: readonly WorkStep[]): Links {
   return { causes: silent.map((callee) => faults.output('stopped', callee)), effects: [] }
 }
 
-/** States the added work that a rule or a detector sees without knowing who has sent it. */
-function asSender(degradation: Degradation, { nodes }: FaultContext): Links {
-  const { books, series, symptom } = degradation
+/** What a route sends after its retrying client has left has no caller, only a node. */
+function ofOrphans({ books, series, symptom }: Degradation, { nodes }: FaultContext): Links {
   const rate = books && rateOf(books, series.operation)
   const isRetried = symptom === 'abandoned' && !!rate && rate.now > GROWTH_MIN * rate.before
-  const flooded = floodedChildOf(degradation)?.line
   const usual = isRetried && series.kind === 'route' ? (books?.before.lines ?? []) : []
-  const children = usual
+  const causes = usual
     .filter(({ line }) => line.isChild)
     .sort((a, b) => b.sums.count - a.sums.count)
-  const causes = [
-    ...children
-      .slice(0, CALLERS_MAX)
-      .flatMap(({ line }) => nodes.map((id) => faults.orphansAt(id, line))),
-    ...(flooded?.kind === 'call' ? [faults.callsTraced('failing', flooded.name)] : []),
-  ]
+    .slice(0, CALLERS_MAX)
+    .flatMap(({ line }) => nodes.map((id) => faults.orphansAt(id, line)))
+  return { causes, effects: [] }
+}
+
+/** The rule that sees a flooded function fail does not know who has flooded it. */
+function asFlooder(flooded: Line | undefined): Links {
+  const causes = flooded?.kind === 'call' ? [faults.callsTraced('failing', flooded.name)] : []
   return { causes, effects: [] }
 }
 
