@@ -29,6 +29,9 @@ const recoveryFacts = record({
 })
 export type RecoveryFacts = FactsOf<typeof recoveryFacts>
 
+/** A cluster counts as slow only once the average of its probes has risen. */
+const JUDGED_WITHIN_SECONDS = 60
+
 /**
  * Whether this node's own delay explains the slow round trip. A reply that was read late, because
  * the local event loop or host was busy, says nothing about the other cluster.
@@ -65,6 +68,7 @@ export const recoveryDoctor = doctorOf(recoveryFacts, [
     command: ({ cluster }) => shellCommand('mpreg explain recovery', cluster),
     // A slow path between the clusters also makes dials time out and links drop.
     causes: ({ cluster, own }) => [faults.pathBroken(cluster, own)],
+    explainsCases: ({ since }) => ({ since: since - JUDGED_WITHIN_SECONDS }),
     nodes: [],
   }),
 ])

@@ -185,7 +185,7 @@ export class NodeDegradations {
     const now = clock.wall()
     const successors = new Judges(this.#candidates().filter((id) => id !== nodeId))
     const sent = this.#send(this.#handovers.release(successors, now))
-    const peers = [...new Set([...this.#nodeIds().keys(), ...this.#formerPeers])]
+    const peers = [...new Set([...this.#nodesByName().keys(), ...this.#formerPeers])]
       .filter((name) => name !== this.#name)
       .slice(0, PEERS_MAX)
     const all = this.#handovers.all(now).map((handover) => ({ ...handover, peers }))
@@ -252,10 +252,7 @@ export class NodeDegradations {
     const nested = rows.filter(({ labels }) => (labels.caller ?? labels.via) !== undefined)
     const reports = nested.length === 0 ? [] : fabric.catalog.functionsNamed(REPORT_FUNCTION)
     if (reports.every(({ cluster_id }) => cluster_id === host.settings.clusterId)) return new Map()
-    const nodes = reports.map(({ cluster_id: cluster, node_id: id, tags }) => ({
-      ...{ id, cluster },
-      name: nodeName(reportIn(tags).name, id),
-    }))
+    const nodes = this.#nodes()
     const byName = Map.groupBy(nodes, ({ name }) => name)
     const byId = new Map(nodes.map((node) => [node.id, node]))
     const httpCallersOf = host.meters?.routes.callers.nodesOfEdges()
@@ -294,11 +291,12 @@ export class NodeDegradations {
     const hasLeft = (id: string): boolean => membership.stateOf(id) === 'left'
     const { busyNodes, children, missingNodes, rows } = this.#inbox.take(judges.digest, hasLeft)
     const isSettled = ++this.#settledIntervals > UNSETTLED_INTERVALS
-    let ids: ReadonlyMap<string, string> | undefined
-    const nodeIdOf = (name: string): string | undefined => {
-      ids ??= this.#nodeIds()
-      return ids.get(name)
+    let nodes: ReadonlyMap<string, CallingNode> | undefined
+    const nodeNamed = (name: string): CallingNode | undefined => {
+      nodes ??= this.#nodesByName()
+      return nodes.get(name)
     }
+    const nodeIdOf = (name: string): string | undefined => nodeNamed(name)?.id
     // The catalog may have been restored too, so only the membership shows that a peer is back.
     for (const name of this.#formerPeers)
       if (membership.stateOf(nodeIdOf(name) ?? '') === undefined) missingNodes.add(name)
@@ -327,6 +325,7 @@ export class NodeDegradations {
       earlier: this.#degradations,
       productAt: (address) => productAt(address) ?? this.#inbox.productAt(address),
       nodeIdOf,
+      clusterOf: (name) => nodeNamed(name)?.cluster,
       subscribedPatterns: () => this.#subscribedPatterns(),
     })
     if (hadFindings || this.#degradations.size > 0) this.#problems?.examineWithOthers()
@@ -392,12 +391,18 @@ export class NodeDegradations {
     return hasServices(reports.map(({ tags }) => reportIn(tags)))
   }
 
-  /** Returns the ids of all nodes by their names. */
-  #nodeIds(): Map<string, string> {
-    const named = this.#running.fabric.catalog
-      .functionsNamed(REPORT_FUNCTION)
-      .map(({ node_id, tags }) => [nodeName(reportIn(tags).name, node_id), node_id] as const)
-    return new Map(named.reverse()).set(this.#name, this.#running.nodeId)
+  #nodes(): (CallingNode & { readonly name: string })[] {
+    const reports = this.#running.fabric.catalog.functionsNamed(REPORT_FUNCTION)
+    return reports.map(({ cluster_id: cluster, node_id: id, tags }) => ({
+      ...{ id, cluster },
+      name: nodeName(reportIn(tags).name, id),
+    }))
+  }
+
+  #nodesByName(): Map<string, CallingNode> {
+    const { host, nodeId: id } = this.#running
+    const named = this.#nodes().map((node): [string, CallingNode] => [node.name, node])
+    return new Map(named.reverse()).set(this.#name, { id, cluster: host.settings.clusterId })
   }
 
   #subscribedPatterns(): Set<string> {

@@ -43,6 +43,7 @@ import {
 import { type Neighbours, placeOf } from './finding-places.ts'
 import { causesAmong } from './finding-walk.ts'
 import { isHeld, type Leads } from './held-findings.ts'
+import type { Places } from './node-steps.ts'
 import { ownFailuresBeside } from './own-failures.ts'
 import { statedFaults } from './stated-faults.ts'
 import { deployText, type StatedOrigin, statedOrigin, withCallee } from './stated-origin.ts'
@@ -66,6 +67,7 @@ export interface FabricNames {
   /** Returns what kind of server has this address, such as `Redis`, if that is known. */
   productAt?(address: string): string | undefined
   nodeIdOf(name: string): string | undefined
+  readonly clusterOf?: Places['clusterOf']
   /** Returns the patterns to which any program subscribes. */
   subscribedPatterns(): Iterable<string>
 }
@@ -199,7 +201,7 @@ function findingAbout(found: Degradation, names: FabricNames, related: Related):
   const surge = [found, coinciding].find((one) => one?.symptom === 'surged')
   const degradation = { ...found, namesService: names.hasServices, surge: surge?.levels }
   const { change, scope, seenAt, series, since } = degradation
-  const { clusterId, databaseServers = [], nodeId } = names
+  const { clusterId, clusterOf, databaseServers = [], nodeId } = names
   const { code } = adviceFor(degradation)
   const work = evidenceWork(degradation)
   const wantsProfile = profileFor(degradation)
@@ -209,7 +211,7 @@ function findingAbout(found: Degradation, names: FabricNames, related: Related):
   const isAtNode = scope?.label === 'node' || scope?.label === 'entry'
   const blamed = isAtNode ? names.nodeIdOf(scope.value) : undefined
   const node = blamed ?? nodes[0] ?? entries[0] ?? nodeId
-  const places = { clusterId, nodeIdOf: (name: string) => names.nodeIdOf(name) }
+  const places = { clusterId, clusterOf, nodeIdOf: (name: string) => names.nodeIdOf(name) }
   const steps = stepsOf(degradation, places)
   const stated = statedOrigin(degradation, steps)
   const account = wordsFor(degradation, related, stated, names)

@@ -5,7 +5,7 @@ import { type EdgePart, partsOfEdge } from '../accounts/edges.ts'
 import type { Line } from '../accounts/entries.ts'
 import type { Books } from '../accounts/sheet.ts'
 import type { Degradation } from '../detectors/degradation.ts'
-import { part } from './node-steps.ts'
+import { type Places, part } from './node-steps.ts'
 
 /** A step with what only its own judge knows about it. */
 export interface WorkStep extends FindingPart {
@@ -50,21 +50,30 @@ export function stepsTo(
   return toAddress ? [...across, part(`${of} by address`, fault, share)] : across
 }
 
-/** Returns the steps to the callees' nodes, for the parts of edges that no callee has spent. */
+/**
+ * Returns the steps to the callees' nodes, and to the way into their cluster, for the parts of
+ * edges that no callee has spent.
+ */
 export function stepsToCallees(
   steps: readonly WorkStep[],
-  nodeIdOf: (name: string) => string | undefined,
+  { clusterId, clusterOf, nodeIdOf }: Places,
 ): FindingPart[] {
   return steps.flatMap(({ edge, of, share }) => {
     if (edge === undefined || edge.at === 'callee' || edge.at === 'caller') return []
     const ids = edge.nodes.flatMap((name) => nodeIdOf(name) ?? [])
-    return ids.flatMap((id) => [
+    const toNodes = ids.flatMap((id) => [
       // The caller may see any kind of error, or only a delay, so its cases do not limit the cause.
       ...(edge.at === 'silence'
         ? [part(`${of} lost at ${id}`, faults.nodeUnavailable(id), share, {})]
         : []),
       part(`${of} stalled at ${id}`, faults.loopStalled(id), share, {}),
     ])
+    const [far = clusterId, ...others] = new Set(
+      edge.nodes.flatMap((one) => clusterOf?.(one) ?? []),
+    )
+    if (edge.at !== 'way' || far === clusterId || others.length > 0) return toNodes
+    const way = part(`${of} between clusters`, faults.pathBroken(clusterId, far), share, {})
+    return [...toNodes, { ...way, isJoint: true }]
   })
 }
 

@@ -20,6 +20,8 @@ import { casesOf, openCasesOf } from './affected-cases.ts'
 export interface Places {
   readonly clusterId: string
   readonly nodeIdOf: (name: string) => string | undefined
+  /** Returns the cluster of the node with this name. It is absent if there is only one. */
+  readonly clusterOf?: ((name: string) => string | undefined) | undefined
 }
 
 /** Only the nodes with the most affected work are searched for leads. */

@@ -54,8 +54,14 @@ export function pathOf(
     const origin: ProblemOrigin = root.origin ?? { is: 'work', step: stepOf(root) }
     return { path, origin: { ...origin, step: withService(origin.step) } }
   }
+  if (isAboutWay(root)) return { path, origin: { is: 'link', step: path.at(-1) as PathStep } }
   const is = root.nodes?.length || root.subject === root.node ? 'instance' : 'work'
   return { path, origin: { is, step: path.at(-1) as PathStep } }
+}
+
+/** Whether the finding is about the network between two clusters. */
+export function isAboutWay({ causes = [] }: Finding): boolean {
+  return causes.some(({ fault }) => fault === 'way')
 }
 
 function isHarmed(finding: Finding): boolean {

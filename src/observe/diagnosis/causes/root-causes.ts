@@ -22,7 +22,7 @@ import { withChainAmong } from '../waits/with-chain.ts'
 import { withCommonEnds } from './common-ends.ts'
 import { causesAmong } from './finding-walk.ts'
 import { leadFor, leadsAmong, leadText, remedyWithLead } from './leads.ts'
-import { pathOf } from './problem-path.ts'
+import { isAboutWay, pathOf } from './problem-path.ts'
 import { quietPrograms } from './quiet-programs.ts'
 import { slowNodes } from './slow-nodes.ts'
 import { originOf } from './walk.ts'
@@ -119,17 +119,20 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
 
 /**
  * Only the callers of a blocked process measure the wait before it begins their work. Its own
- * finding has just the few operations that the block has interrupted, and so knows no cause.
+ * finding has just the few operations that the block has interrupted, and so knows no cause. The
+ * probes between clusters do not know what work the slow way harms.
  */
 function withCallersView(finding: Finding, consequences: readonly Finding[]): Finding {
   const { unexplained, work, ...rest } = finding
+  const detailWith = ({ summary }: Finding) =>
+    `${finding.detail ?? ''} ${ALSO_AFFECTS}: ${summary}`.trim()
+  const crossing = isAboutWay(finding) && consequences.find(({ origin }) => origin?.is === 'link')
+  if (crossing) return { ...finding, detail: detailWith(crossing) }
   if (unexplained === undefined || work === undefined) return finding
   const caller = consequences.find(
     ({ origin }) => origin?.is === 'instance' && callerLabel(origin.step) === callerLabel(work),
   )
-  if (caller === undefined) return finding
-  const detail = `${finding.detail ?? ''} ${ALSO_AFFECTS}: ${caller.summary}`.trim()
-  return { ...rest, work, detail, remedy: caller.remedy }
+  return caller ? { ...rest, work, detail: detailWith(caller), remedy: caller.remedy } : finding
 }
 
 /**

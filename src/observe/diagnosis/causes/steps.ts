@@ -90,7 +90,7 @@ export function stepsOf(degradation: Degradation, places?: Places): WorkStep[] {
   const ofAccount = books === undefined ? [] : ACCOUNTS[effect](degradation, books)
   const all = [
     ...ofAccount,
-    ...(places ? stepsToCallees(ofAccount, places.nodeIdOf) : []),
+    ...(places ? stepsToCallees(ofAccount, places) : []),
     // A flood is explained by its sender, and not by the load that it puts on the nodes.
     ...(flood === undefined && places ? byNodes(degradation, effect, places) : []),
     // A sender may have stopped only because its node has.

@@ -12,3 +12,13 @@ it('names a slow function among services that use both calls and HTTP', async ()
     ...{ falseProblems: [], harmfulAdvice: [] },
   })
 }, 300_000)
+
+it('lists a slow way between two clusters and the work that crosses it as one problem', async () => {
+  const played = drawCase({ seed: 417, form: 'http', kind: 'slow_link' })
+  await using stage = await VirtualStage.open(played)
+  const run = await play(played, stage)
+  expect(run.looks.at(-1)?.problems).toMatchObject([
+    { code: 'cluster_slow', origin: { is: 'link' } },
+  ])
+  expect(scoreOf(played, run)).toMatchObject({ isRight: true, isKindNamed: true, pages: 1 })
+}, 300_000)
