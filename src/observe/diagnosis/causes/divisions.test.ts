@@ -410,6 +410,11 @@ describe.each<[string, Case[]]>([
         [],
       ],
       [
+        'the failed deliveries of messages that wait for a retry, however few they are',
+        queue('open', 'age', { handle: took(100, 100, { failures: 10 }) }, reading(20, 'a retry')),
+        ['awaited → awaited:a retry 1', 'retries → failed:handle message:q 1'],
+      ],
+      [
         'the workers and the starts',
         runs('a worker', 200),
         [

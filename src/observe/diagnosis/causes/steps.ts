@@ -10,6 +10,7 @@ import {
   OPEN_WORK,
   queueOfStep,
   retriedStepIn,
+  WAIT_FOR_RETRY,
   workflowOfQueue,
   workflowQueue,
 } from '../../../core/wire/index.ts'
@@ -405,6 +406,9 @@ function ofRunning(one: Degradation, books: Books): WorkStep[] {
       part('signals', faults.output('stopped', { caller }), share),
     ),
     ...(isBehindRetry(books, series.kind, reason) ? [part('ahead', faults.failing(work), 1)] : []),
+    ...(series.kind === 'message' && reason === WAIT_FOR_RETRY
+      ? [part('retries', faults.failing(work), 1, openCasesOf(one))]
+      : []),
     ...(isHeldUp ? ofChildren('children', running, books) : []),
   ]
 }
