@@ -43,8 +43,8 @@ export class OtherNodes {
   /** The last answer of each node that was queried, with the most recent at the end. */
   readonly #lastAnswers = new Map<string, HeardAnswer>()
   /**
-   * What the detectors of ended processes had found. It stands until their successors have judged,
-   * or else each deploy would end problems and page for them again.
+   * What the detectors of stopped or restarted nodes had found. It stands until their successors
+   * have judged, or else each deploy would end problems and page for them again.
    */
   #ofFormerJudges: readonly (HeardAnswer & { readonly until: number })[] = []
   /** The nodes of this cluster whose last answer has asked for cases. */

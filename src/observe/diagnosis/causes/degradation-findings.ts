@@ -106,7 +106,12 @@ export function findingsAbout(
     const wasFound = earlierOf(one).some(([, its]) => its.isOwnPart)
     return ownFailuresBeside(one, wasFound) ?? []
   })
-  const degradations = [...found, ...ownParts]
+  const isOwnTime = ({ symptom }: Degradation) => symptom === 'own_time'
+  const degradations = [...found, ...ownParts].map((one) =>
+    isOwnTime(one) && earlierOf(one).some(([, its]) => isOwnTime(its))
+      ? { ...one, wasApart: true }
+      : one,
+  )
   const drafts = new Map<Degradation, Draft>()
   const bySubject = Map.groupBy(degradations, ({ series }) => callerLabel(series))
   let patterns: readonly string[] | undefined

@@ -50,30 +50,37 @@ export function stepsTo(
   return toAddress ? [...across, part(`${of} by address`, fault, share)] : across
 }
 
-/**
- * Returns the steps to the callees' nodes, and to the way into their cluster, for the parts of
- * edges that no callee has spent.
- */
+/** Returns the steps to the callees' nodes, for the parts of edges that no callee has spent. */
 export function stepsToCallees(
   steps: readonly WorkStep[],
-  { clusterId, clusterOf, nodeIdOf }: Places,
+  nodeIdOf: (name: string) => string | undefined,
 ): FindingPart[] {
   return steps.flatMap(({ edge, of, share }) => {
     if (edge === undefined || edge.at === 'callee' || edge.at === 'caller') return []
     const ids = edge.nodes.flatMap((name) => nodeIdOf(name) ?? [])
-    const toNodes = ids.flatMap((id) => [
+    return ids.flatMap((id) => [
       // The caller may see any kind of error, or only a delay, so its cases do not limit the cause.
       ...(edge.at === 'silence'
         ? [part(`${of} lost at ${id}`, faults.nodeUnavailable(id), share, {})]
         : []),
       part(`${of} stalled at ${id}`, faults.loopStalled(id), share, {}),
     ])
-    const [far = clusterId, ...others] = new Set(
-      edge.nodes.flatMap((one) => clusterOf?.(one) ?? []),
-    )
-    if (edge.at !== 'way' || far === clusterId || others.length > 0) return toNodes
-    const way = part(`${of} between clusters`, faults.pathBroken(clusterId, far), share, {})
-    return [...toNodes, { ...way, isJoint: true }]
+  })
+}
+
+/** Returns the steps to the way into another cluster, which all nodes of the caller share. */
+export function stepsToClusters(
+  steps: readonly WorkStep[],
+  { scope }: Degradation,
+  { clusterId, clusterOf }: Places,
+): FindingPart[] {
+  return steps.flatMap(({ edge, of, share }) => {
+    if (edge?.at !== 'way' || !edge.isDelay || scope?.label === 'node') return []
+    const clusters = new Set(edge.nodes.flatMap((name) => clusterOf?.(name) ?? []))
+    const [far = clusterId] = clusters
+    if (far === clusterId || clusters.size > 1) return []
+    const way = faults.pathBroken(clusterId, far)
+    return { ...part(`${of} between clusters`, way, share, {}), isJoint: true }
   })
 }
 

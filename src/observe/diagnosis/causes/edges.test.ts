@@ -185,6 +185,23 @@ describe.each([
   )
 })
 
+it.each<[string, Partial<Period>, Degradation['scope'], boolean]>([
+  ['time on the way', { wayMs: 600 }, undefined, true],
+  ['time on the way from only one node', { wayMs: 600 }, { label: 'node', value: 'a' }, false],
+  ['requests that fail at once', { lost: 0.5 }, undefined, false],
+  ['a slow callee', { calleeMs: 600 }, undefined, false],
+])('decides whether a slow way between the clusters can explain %s', (_, fault, scope, can) => {
+  const usual = { count: 100, calleeMs: 5 }
+  const sheet = (period: Period) => Sheet.of(CALLER, rowsOf('call', period), 10)
+  const books = { before: sheet(usual), now: sheet({ ...usual, ...fault }) }
+  const degradation = { ...degradationOf(fault.lost ? 'failures' : 'time', books), scope }
+  const hasStep = (far: string) =>
+    stepsOf(degradation, { clusterId: 'eu', nodeIdOf: (name) => name, clusterOf: () => far }).some(
+      ({ effect, share }) => effect.fault === 'way' && share >= 0.5,
+    )
+  expect([hasStep('us'), hasStep('eu')]).toEqual([can, false])
+})
+
 it.each([
   [
     'a new release just before the onset',

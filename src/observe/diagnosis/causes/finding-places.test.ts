@@ -8,7 +8,9 @@ const CODE = degraded('call:f', 'time')
 const OWN = degraded('call:f', 'own_time')
 const NESTED = degraded('call:f', 'time', { isNested: true })
 const FAILURES = degraded('call:f', 'failures')
-const BUG = degraded('call:f', 'failures', { isOwnPart: true })
+const THROWN = { error: 'TypeError', programmingError: { example: 'TypeError', share: 1 } }
+const BUG_ALONE = degraded('call:f', 'failures', THROWN)
+const BUG = degraded('call:f', 'failures', { ...THROWN, isOwnPart: true })
 const [FIRST, SECOND] = ['eu call', 'eu call second']
 
 /** Returns the places in the last of these intervals. */
@@ -30,8 +32,11 @@ it.each<[string, Degradation[][], string[]]>([
   ['the code has recovered', [[OWN, NESTED], [NESTED]], [SECOND]],
   ['the code is slow again', [[OWN, NESTED], [NESTED], [OWN, NESTED]], [FIRST, SECOND]],
   ['one slowdown that turns out to be nested', [[OWN, NESTED], [NESTED], [CODE]], [SECOND]],
-  ['a bug, and then a failing child', [[FAILURES], [BUG, FAILURES]], [FIRST, SECOND]],
-  ['the bug alone again', [[BUG, FAILURES], [FAILURES]], [FIRST]],
+  ['a bug, and then a failing child', [[BUG_ALONE], [BUG, FAILURES]], [FIRST, SECOND]],
+  ['a failing child, and then a bug', [[FAILURES], [BUG, FAILURES]], [SECOND, FIRST]],
+  ['the bug alone again', [[BUG, FAILURES], [BUG_ALONE]], [FIRST]],
+  ['the failing child alone again', [[BUG, FAILURES], [FAILURES]], [SECOND]],
+  ['failures whose main error changes', [[FAILURES], [BUG_ALONE]], [FIRST]],
   ['slowness after failures', [[BUG, FAILURES], [CODE]], [FIRST]],
   ['a loss', [[degraded('message:q handle', 'expired')]], ['eu message handle expired']],
   ['the storage of one node', [[degraded('storage:disk', 'time')]], ['n storage']],

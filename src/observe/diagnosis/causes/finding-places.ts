@@ -18,22 +18,22 @@ export function placeOf(
   { earlier, sibling }: Neighbours,
   { clusterId, nodeId }: { readonly clusterId: string; readonly nodeId: string },
 ): string {
-  const { isOwnPart, series, symptom } = one
+  const { series, symptom } = one
   const judge = series.kind === 'storage' ? nodeId : clusterId
   const plain = [judge, series.kind, series.service ?? [], series.operation ?? []].flat().join(' ')
   if (adviceFor(one).code === 'work_lost') return `${plain} ${symptom}`
-  const second = `${plain} second`
-  // Without the failures of the child, the whole is the own part again.
-  if (effectOf(one) !== 'slow') return sibling === undefined || isOwnPart ? plain : second
-  const slow = earlier.filter(([, its]) => effectOf(its) === 'slow')
-  const [same] = slow.find(([, its]) => isOwnTime(its) === isOwnTime(one)) ?? []
-  const [[other] = []] = slow
+  const alike = earlier.filter(([, its]) => effectOf(its) === effectOf(one))
+  const isOwn = isOwnFault(one, sibling !== undefined)
+  const [same] = alike.find(([, its]) => isOwnFault(its, alike.length > 1) === isOwn) ?? []
+  const [[other] = []] = alike
   if (same !== undefined || sibling === undefined) return (same ?? other)?.place ?? plain
-  const isTaken = other === undefined ? !isOwnTime(one) : other.place === plain
-  return isTaken ? second : plain
+  const isTaken = other === undefined ? !isOwn : other.place === plain
+  return isTaken ? `${plain} second` : plain
 }
 
-/** Slow code is reported by its whole time for as long as no child is slower still. */
-function isOwnTime({ isNested }: Degradation): boolean {
-  return isNested !== true
+/** Slow code and a bug are reported by the whole for as long as no child is worse still. */
+function isOwnFault(one: Degradation, isDivided: boolean): boolean {
+  const { error, isNested, isOwnPart, programmingError } = one
+  if (effectOf(one) === 'slow') return isNested !== true
+  return isDivided ? isOwnPart === true : error !== undefined && error === programmingError?.example
 }

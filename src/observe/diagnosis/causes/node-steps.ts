@@ -20,7 +20,7 @@ import { casesOf, openCasesOf } from './affected-cases.ts'
 export interface Places {
   readonly clusterId: string
   readonly nodeIdOf: (name: string) => string | undefined
-  /** Returns the cluster of the node with this name. It is absent if there is only one. */
+  /** Returns the cluster of the node with this name. */
   readonly clusterOf?: ((name: string) => string | undefined) | undefined
 }
 

@@ -28,6 +28,7 @@ it.each([
   ['fewer still', failures(0.09, 90), true, false],
   ['eight failures', failures(0.4, 60, 20), false, true],
   ['seven failures', failures(0.35, 60, 20), false, false],
+  ['seven failures, once it has been found', failures(0.35, 60, 20), true, true],
   ['the larger part, which the whole already states', failures(0.4, 49), false, false],
   ['errors that follow the failures of the child', failures(0.4, 81), false, false],
   ['refusals', { ...failures(0.4, 60), symptom: 'refused' } as const, false, false],

@@ -7,20 +7,17 @@ import type { Degradation } from '../detectors/degradation.ts'
 import { CAUSE_SHARE_MIN } from './walk.ts'
 
 const SHARE_MIN = 0.2
-/** A bug that has been found stays so down to this share, so that its problem does not flap. */
-const LASTING_SHARE_MIN = 0.1
 const FAILURES_MIN = 8
+/** A bug that has been found stays so down to this part of the limits, so that it does not flap. */
+const LASTING_PART = 0.5
 
-/**
- * Other errors may come of the child without a request to it, such as those of a circuit breaker.
- */
 export function ownFailuresBeside(all: Degradation, wasFound: boolean): Degradation | undefined {
   const { affected, affectedPerSecond = 0, books, levels, programmingError, series, symptom } = all
   if (symptom !== 'failures' || books === undefined || programmingError === undefined)
     return undefined
   const { example, share } = programmingError
-  if (share < (wasFound ? LASTING_SHARE_MIN : SHARE_MIN) || share * affected < FAILURES_MIN)
-    return undefined
+  const part = wasFound ? LASTING_PART : 1
+  if (share < part * SHARE_MIN || share * affected < part * FAILURES_MIN) return undefined
   const { terms } = accountOfFailures(books, series.operation)
   const ofChildren = terms.reduce((sum, term) => sum + term.share, 0)
   if (ofChildren < CAUSE_SHARE_MIN || 1 - ofChildren < share / 2) return undefined

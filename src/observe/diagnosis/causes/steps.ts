@@ -60,7 +60,13 @@ import {
 import { delayMsOf } from '../detectors/harm.ts'
 import { isRequester, type Series } from '../detectors/slices.ts'
 import { casesOf, openCasesOf } from './affected-cases.ts'
-import { stepsPastCallees, stepsTo, stepsToCallees, type WorkStep } from './edge-steps.ts'
+import {
+  stepsPastCallees,
+  stepsTo,
+  stepsToCallees,
+  stepsToClusters,
+  type WorkStep,
+} from './edge-steps.ts'
 import { byNodes, type Places, part } from './node-steps.ts'
 import { HTTP_CLIENTS } from './quiet-programs.ts'
 import { CAUSE_SHARE_MIN } from './walk.ts'
@@ -91,7 +97,8 @@ export function stepsOf(degradation: Degradation, places?: Places): WorkStep[] {
   const ofAccount = books === undefined ? [] : ACCOUNTS[effect](degradation, books)
   const all = [
     ...ofAccount,
-    ...(places ? stepsToCallees(ofAccount, places) : []),
+    ...(places ? stepsToCallees(ofAccount, places.nodeIdOf) : []),
+    ...(places ? stepsToClusters(ofAccount, degradation, places) : []),
     // A flood is explained by its sender, and not by the load that it puts on the nodes.
     ...(flood === undefined && places ? byNodes(degradation, effect, places) : []),
     // A sender may have stopped only because its node has.

@@ -64,9 +64,13 @@ const CLEARER_FACTOR = 1.1
 const SHOWN_INTERVALS = 6
 const SEEN_INTERVALS = 4
 const PROMPT_MS = 500
-/** `fetch` reports the faults of the network as a `TypeError` too. */
+/**
+ * Other errors may come of a child without a request to it, such as those of a circuit breaker.
+ * `fetch` reports the faults of the network as a `TypeError` too.
+ */
 const PROGRAMMING_ERROR =
   /\b(?:Assertion|Range|Reference|Syntax|Type)Error\b(?!: (?:fetch failed|terminated))/
+const OF_CALLEE = 'RPC execution failed: '
 const SENDERS_FIRST = [...new Set(['program', 'caller', ...SCOPE_LABELS] as const)]
 
 export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation): Degradation {
@@ -349,7 +353,9 @@ function commonestError(rows: readonly JudgedRow[], measure: Measure): Commonest
   const kindOf = (text: string) => (count > 1 ? text : text.replace(/\d+/g, '?'))
   const hasOthers = others.some(([other]) => kindOf(other) !== kindOf(fingerprint))
   const all = [commonest, ...others].map(([, one]) => one)
-  const bug = all.find((one) => PROGRAMMING_ERROR.test(one.example))
+  const bug = all.find(
+    ({ example }) => PROGRAMMING_ERROR.test(example) && !example.includes(OF_CALLEE),
+  )
   const total = all.reduce((sum, one) => sum + one.count, 0)
   const ofProgram = bug && { example: bug.example, share: bug.count / total }
   return { fingerprint, example, hasOthers, ofProgram }

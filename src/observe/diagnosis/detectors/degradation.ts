@@ -95,6 +95,8 @@ export interface Degradation {
   readonly harm?: Harm | undefined
   /** Whether it was at least a warning by itself in the previous interval. */
   readonly wasHarmful?: boolean | undefined
+  /** Whether it had a finding in the previous interval. It is set only for the own time. */
+  readonly wasApart?: boolean | undefined
   /** Whether the only evidence so far is a streak of failures. */
   readonly isStreak?: boolean | undefined
   /** Whether it is known only for its severity so far, so that a milder cause may be unknown. */

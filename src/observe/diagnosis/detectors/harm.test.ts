@@ -125,6 +125,7 @@ describe('a cause', () => {
     ['RangeError: no discount', 40, 2],
     ['Error: the breaker is open', 40, 1],
     ['TypeError: no rows', 60, 1],
+    ['RPC execution failed: TypeError: no stock', 40, 1],
   ])(
     'of a third of the failures is %s, if the child has %i of 60: %i problems',
     (error, ofChild, problems) => {
@@ -181,6 +182,16 @@ describe('a cause', () => {
     it('unless much less work gets done, as behind a saturated limit', () => {
       const bench = afterHealthyMinute([...rows(10, 40), ...rows(10, 40)])
       expect(bench.run(9, rows(310, 800))).toEqual([ofChild])
+    })
+
+    it('also after less work gets done, if both were listed before', () => {
+      const twice = (some: WorkRow[]) => [...some, ...some]
+      const bench = afterHealthyMinute(twice(rows(10, 40)))
+      bench.run(7, twice(rows(310, 800)))
+      for (let interval = 0; interval < 9; interval++) {
+        bench.names = { ...bench.names, earlier: findingsAbout(bench.found, bench.names) }
+        expect(bench.run(1, rows(310, 800))).toHaveLength(2)
+      }
     })
 
     it.each([

@@ -96,10 +96,10 @@ export function harmOf(degradation: Degradation, alike: readonly Degradation[]):
  * free, unless it is saturated, and then less work gets done.
  */
 function isSecondDelay(degradation: Degradation): boolean {
-  const { affected, books, operations, series } = degradation
+  const { affected, books, operations, series, wasApart } = degradation
   if (books === undefined || affected < NEARLY_ALL * operations) return false
   const rate = rateOf(books, series.operation)
-  if (rate.now < UNSATURATED_PART * rate.before) return false
+  if (!wasApart && rate.now < UNSATURATED_PART * rate.before) return false
   const terms = accountOfTime(books, series.operation)?.terms ?? []
   const mayRetry = terms.some((one) => one.is === 'child' && growthOf(one.failures) >= RETRIES_MIN)
   return !mayRetry && (delayMsOf(degradation) ?? 0) >= NOTICEABLE_MS
