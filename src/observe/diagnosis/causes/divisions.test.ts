@@ -120,6 +120,26 @@ describe.each<[string, Case[]]>([
         call('time', { '': took(100, 180), [DB]: took(120, 20, { failures: 20 }) }),
         ['children → failed: dependency:db 0.43', 'arrivals → traffic-surged: call:f 0.95 upward'],
       ],
+      ...(
+        [
+          ['pauses, if only the operations that retry are slow', 0.7, 1],
+          ['pauses, if nearly all operations retry', 1, 1, 90],
+          ['no pauses, if the operations without a retry are slow too', 1, 0.07],
+        ] as const
+      ).map(
+        ([title, overallShare, share, retries = 70]): Case => [
+          title,
+          call(
+            'time',
+            { '': took(100, 300), [DB]: took(100 + retries, 20, { failures: 120 }) },
+            { overallShare },
+          ),
+          [
+            `children → failed: dependency:db ${share}`,
+            `arrivals → traffic-surged: call:f ${(1_000 - retries) / 1_000} upward`,
+          ],
+        ],
+      ),
       [
         'a slower callee, and what that calls',
         degraded('call:f', 'time', {

@@ -57,7 +57,7 @@ import {
   loopOf,
   weightsOf,
 } from '../detectors/degradation.ts'
-import { delayMsOf } from '../detectors/harm.ts'
+import { delayMsOf, NEARLY_ALL } from '../detectors/harm.ts'
 import { isRequester, type Series } from '../detectors/slices.ts'
 import { casesOf, openCasesOf } from './affected-cases.ts'
 import {
@@ -263,8 +263,7 @@ function ofTime(one: Degradation, books: Books): WorkStep[] {
       ]
     if (term.is !== 'child') return []
     if (term === retried) {
-      // Only the operations that have retried have paused.
-      const paused = Math.min(1, growthOf(term.failures) / slowShareOf(one))
+      const paused = pausedShareOf(one, term)
       // The child's share is one of the whole time, which may even have shrunk.
       const share = (isOwn ? Math.max(0, term.share) : term.share) + paused * Math.max(0, rest)
       return stepsTo(books, term.line, 'failures', { of: 'children', share })
@@ -299,6 +298,20 @@ function ofTime(one: Degradation, books: Books): WorkStep[] {
     ...(series.operation === 'hold' ? ofHolder(books, rest) : []),
     ...(series.kind === 'cache' ? [part('misses', faults.missed(series), rest)] : []),
   ]
+}
+
+/**
+ * Returns which part of the time outside the children may be the pauses before retries. Only the
+ * operations that have retried have paused, so if the others are slow too, their own code is.
+ */
+function pausedShareOf(
+  one: Degradation,
+  { count, failures }: { readonly count: Change; readonly failures: Change },
+): number {
+  const { overallShare = 0 } = one
+  const retrying = Math.min(growthOf(count), growthOf(failures))
+  if (overallShare >= NEARLY_ALL && overallShare - retrying >= SLOW_SUCCESSES_MIN) return 0
+  return Math.min(1, growthOf(failures) / slowShareOf(one))
 }
 
 /**

@@ -61,7 +61,7 @@ const COMMAND_LINE = 'mpreg'
 const ONE_USER_RATE = 5
 /** A warning lasts down to this part of its limit, so that it does not end and begin by turns. */
 const LASTING_PART = 0.7
-const NEARLY_ALL = 0.9
+export const NEARLY_ALL = 0.9
 const UNSATURATED_PART = 0.6
 
 /** @param alike All degradations of the same subject. */
