@@ -178,13 +178,18 @@ it('does not explain the line of a busy order key by the retries of other keys',
 })
 
 it.each([
-  [30, ['db.test']],
-  [3, ['list']],
+  [30, 30, ['db.test']],
+  [40, 40, ['db.test']],
+  [30, 40, ['list']],
+  [3, 40, ['list']],
 ])(
-  'explains more own time by %i retries of 40 calls only if most calls pause',
-  (retries, roots) => {
+  'explains more own time by %i retries only if about as many of 40 calls are slow: %i',
+  (retries, slowCalls, roots) => {
+    const calls = (count: number, ownMs: number) =>
+      row('call', 'list', { ...timed(count, ownMs + 3_000), own: timed(count, ownMs).total })
     const rows = (failures: number, ownMs: number) => [
-      row('call', 'list', { ...timed(40, ownMs + 3_000), own: timed(40, ownMs).total }),
+      calls(slowCalls, ownMs),
+      ...(slowCalls < 40 ? [calls(40 - slowCalls, 5)] : []),
       server({ ...timed(40 + failures, 120_000 / (40 + failures)), failures, tolerated: failures }),
     ]
     const bench = afterHealthyMinute(rows(0, 5))
